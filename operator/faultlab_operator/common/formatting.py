@@ -114,3 +114,12 @@ def format_quantity(value: float, unit: Unit) -> str:
 def format_term_suffix(term: int | None, prefix: str = " in ") -> str:
     """Returns ` in term 4`, or an empty string if the system has no terms."""
     return "" if term is None else f"{prefix}term {term}"
+
+
+def abridge(statements: Sequence[str]) -> str:
+    """Returns the first line of the first statement and how many others there are, as a condition's message.
+
+    The result is empty without statements.
+    """
+    first = statements[0].partition("\n")[0].rstrip(": ") if statements else ""
+    return f"{first} (and {len(statements) - 1} more)" if len(statements) > 1 else first

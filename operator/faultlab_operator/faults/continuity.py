@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import Final
 
 from faultlab.text import join_names
+from faultlab_operator.common.formatting import abridge
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Cache
@@ -16,6 +17,7 @@ from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.impact import (
     find_escaped_pods,
     find_replaced_pods,
+    is_replacing_pods,
     match_successors,
     record_onsets,
     record_successors,
@@ -102,6 +104,40 @@ class ContinuityTracker:
             write.condition("Selected", True, "Followed", kind.describe(fault))
         await write.save("Followed" if new else "", f"pods were replaced: {kind.describe(fault)}")
         self._scope_at_choice[fault.id] = moved[1]
+        self._leases.sync()
+
+    async def admit_newcomers(
+        self,
+        fault: FaultResource,
+        write: FaultStatusWriter,
+        faults: Collection[FaultResource],
+        services: Services,
+    ) -> None:
+        """Extends a fault to the members that have joined its system, if its kind does that: saves the new
+        status with the condition `Joined`, and syncs the leases.
+
+        Waits while another fault replaces pods, because a successor takes its predecessor's place instead.
+        """
+        kind = FAULTS[fault.kind_name]
+        if kind.admit is None or fault.spec.follows or is_replacing_pods(fault, faults):
+            return
+        extended = fault.model_copy(update={"status": fault.status.model_copy()})
+        try:
+            scope = find_scope(fault, services.cache)
+            if not (joined := kind.admit(extended, scope)):
+                return
+            await record_services(services, extended.status, scope)
+        except (NotYet, Refusal):
+            return
+        fault.status = extended.status
+        fault.status.does = kind.describe(fault)[:1024]
+        affected = kind.touches(fault).intersection(joined)
+        record_onsets(fault.status, dict.fromkeys(affected, format_time(services.clock.now())))
+        outcome = "on the largest side that is not cut off" if affected else "and stayed uncut"
+        message = f"{join_names(abbreviate_names(joined))} joined during the fault, {outcome}"
+        write.condition("Selected", True, "Followed", kind.describe(fault))
+        write.condition("Joined", True, "PutOnOneSide" if affected else "Uncut", message)
+        await write.save("Joined", message)
         self._leases.sync()
 
     def note_resumption(self, fault: FaultResource) -> None:
@@ -251,7 +287,7 @@ class ContinuityTracker:
         """
         errors = [lease.error for lease in self._leases.list_nodes(fault.id) if lease.error]
         if errors and not fault.status.is_false("Renewed"):
-            write.condition("Renewed", False, "AgentUnreachable", "; ".join(errors))
+            write.condition("Renewed", False, "AgentUnreachable", abridge(errors))
             await write.save("NotRenewed", "; ".join(errors), warning=True)
         elif not errors and fault.status.is_false("Renewed"):
             write.condition("Renewed", True, "Renewed", "all agents renew it again")

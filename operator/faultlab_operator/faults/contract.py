@@ -10,6 +10,7 @@ A kind can also work throughout a scenario's run (`RunHook`), and add to its ver
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, Protocol, TypeVar
 
 import msgspec
@@ -26,6 +27,7 @@ from faultlab_operator.systems.contract import Place
 if TYPE_CHECKING:
     # The tables of kinds import this module, and these modules import those tables.
     from faultlab_operator.core import Key
+    from faultlab_operator.core.cache import Object
     from faultlab_operator.core.clock import Clock
     from faultlab_operator.faults.agents import Agents
     from faultlab_operator.kube.client import KubeClient
@@ -188,6 +190,13 @@ class ApiFault(NamedTuple, Generic[FaultT]):
     """The admission policy that checks that the fault's author has those rights too."""
     consent_label: str
     """The label by which a namespace allows faults that this policy has not checked."""
+    find_successors: (
+        Callable[["KubeClient", FaultT, datetime], Awaitable[dict[str, "Object | None"]]] | None
+    ) = None
+    """Returns the pods that are in the targets' places at the given time, by name.
+
+    A workload that still lacks a pod is listed with None.
+    """
 
 
 class RelayPlan(NamedTuple):
@@ -359,6 +368,11 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """Returns how much later than planned the fault ends as things stand; negative if it ends earlier.
 
     The result at the injection sets the latest end. Later results can only bring that forward.
+    """
+    admit: Callable[[FaultT, Scope], Sequence[str]] | None = None
+    """Extends the choice in the status to the members that have joined the system since. Called regularly.
+
+    Returns all members that have joined during the fault if there is a new one, and otherwise none.
     """
 
     @property

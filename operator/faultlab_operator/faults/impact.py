@@ -59,6 +59,11 @@ def find_pods_being_replaced(fault: FaultResource, faults: Iterable[FaultResourc
     return found & FAULTS[fault.kind_name].touches(fault) if found else found
 
 
+def is_replacing_pods(fault: FaultResource, faults: Iterable[FaultResource]) -> bool:
+    """Returns whether another fault is replacing any pods in this fault's namespace right now."""
+    return any(not is_finished(other) for other, _ in _iter_replacements(fault, faults))
+
+
 def match_successors(
     fault: FaultResource, faults: Iterable[FaultResource], members: Collection[str]
 ) -> dict[str, str]:

@@ -16,6 +16,7 @@ from functools import partial
 from pydantic import ValidationError
 
 from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.formatting import abridge
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
@@ -37,6 +38,7 @@ from faultlab_operator.faults.impact import (
 from faultlab_operator.faults.leases import InjectionsByNode, Leases, NodeLease
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.preflight import check_network, find_faulted_pods, is_network_open
+from faultlab_operator.faults.recovery import report_recovery
 from faultlab_operator.faults.resource import FaultResource, FaultStatus
 from faultlab_operator.faults.rounds import advance, awaits_round
 from faultlab_operator.faults.scope import find_scope, locate_pods, with_container_choices
@@ -142,13 +144,15 @@ class FaultReconciler:
         watching = refusal is None and self._watches_restarts(fault)
         if watching:
             await self._report_restarts(fault, write)
+        awaits_targets = refusal is None and await report_recovery(self._services, fault, write)
         if awaits_round(fault):
-            return await self._await_round(fault, write)
+            wait_s = await self._await_round(fault, write)
+            return RETRY_S if awaits_targets and (wait_s is None or wait_s > RETRY_S) else wait_s
         if status.next_at:  # The remaining rounds were cancelled.
             status.next_at = None
             await write.save()
         if status.heal_verified_at or fault.status.is_false("HealVerified"):
-            return RETRY_S if watching else None
+            return RETRY_S if watching or awaits_targets else None
         if status.healed_at:
             return await self._verify_heal(fault, write)
         if is_finished(fault) and not should_retry(fault):
@@ -480,6 +484,7 @@ class FaultReconciler:
         changing = find_pods_being_replaced(fault, self._faults.all())
         if not any(side.follow for side in fault.spec.all_sides):
             await self._continuity.note_replacement(fault, write, self._services.cache, changing)
+        await self._continuity.admit_newcomers(fault, write, self._faults.all(), self._services)
         if changing:
             await self._continuity.note_escape(fault, write, self._faults.all(), self._services)
         if not changing or not fault.status.observed_at:
@@ -673,4 +678,4 @@ def _describe_problems(fault: str, nodes: list[NodeLease], late: list[NodeLease]
             for (owner, pod), why in sorted(lease.applied.items())
             if owner == fault and why
         ]
-    return "; ".join(problems)
+    return abridge(problems)

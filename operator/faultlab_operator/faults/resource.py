@@ -161,6 +161,11 @@ class FaultSpec(_OrderedModel):
         return False
 
     @property
+    def named_loads(self) -> tuple[str, ...]:
+        """The LoadTests that the spec names."""
+        return ()
+
+    @property
     def needs_node_labels(self) -> bool:
         """Whether the first choice of targets needs `Scope.node_labels`."""
         return False
@@ -218,6 +223,9 @@ class ContainerSpec(TargetedSpec):
 
 MAX_TRACKED: Final = 264
 """The maximum number of pods, and of containers, that a fault's status lists."""
+
+RECOVERED: Final = "Recovered"
+"""The condition that says whether the targets have come back; see `recovery`."""
 
 MAX_SERVICES: Final = 32
 MAX_GAPS: Final = 256
@@ -390,6 +398,11 @@ class FaultStatus(_OrderedModel, Status):
     @property
     def separated(self) -> tuple[str, ...]:
         """The members that `severed` cuts off from the rest. The base class has none."""
+        return ()
+
+    @property
+    def present(self) -> tuple[str, ...]:
+        """The selected members that the system had during the fault; empty unless it partitions them."""
         return ()
 
     @property

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
+from faultlab.contract.labels import CHAOS, SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab_operator.common.containers import (
     find_serving_container,
     find_serving_ports,
@@ -114,7 +114,7 @@ def format_selector(labels: Mapping[str, str]) -> str:
 
 def _build_scope(fault: FaultResource, system: Key, members: tuple[str, ...], cache: Cache) -> Scope:
     """Returns the scope of a system's members and load, with pods, roles and labels from the cache."""
-    load_pods = _list_load_pods(system, cache)
+    load_pods = _list_load_pods(fault, system, cache)
     pods = locate_pods(fault, (*members, *load_pods), system.namespace, cache)
     manifest = cache.get(*system)
     places = {} if manifest is None else SYSTEMS[system.kind].topology.places(manifest)
@@ -208,13 +208,22 @@ def _get_system_key(pod: Mapping[str, Any]) -> Key:
     return Key(labels.get(SYSTEM_KIND, ""), pod["metadata"]["namespace"], labels.get(SYSTEM_NAME, ""))
 
 
-def _list_load_pods(system: Key, cache: Cache) -> tuple[str, ...]:
-    """Returns the pod names of the LoadTests that target the system. These names are fixed."""
+def _list_load_pods(fault: FaultResource, system: Key, cache: Cache) -> tuple[str, ...]:
+    """Returns the pod names of the LoadTests that target the system. These names are fixed.
+
+    A scenario's fault leaves out the loads beside the scenario's own, unless it names them. Their packets
+    must not prove it, and their restarts must not interrupt it.
+    """
     loads: list[str] = []
+    own: list[str] = []
     for load in cache.list("LoadTest", system.namespace):
         loaded = (load.get("spec") or {}).get("system") or {}
         if (loaded.get("kind"), loaded.get("name")) == (system.kind, system.name):
             loads.append(load["metadata"]["name"])
+            if fault.scenario and (load["metadata"].get("labels") or {}).get(SCENARIO) == fault.scenario.name:
+                own.append(load["metadata"]["name"])
+    if own:
+        loads = [name for name in loads if name in (*own, *fault.spec.named_loads)]
     return tuple(f"{name}-load" for name in loads)
 
 

@@ -3,8 +3,9 @@
 import asyncio
 from typing import Any, Final
 
+from faultlab_operator.common.formatting import abridge
 from faultlab_operator.core.cache import Object
-from faultlab_operator.faults.resource import FaultResource, State
+from faultlab_operator.faults.resource import RECOVERED, FaultResource, State
 from faultlab_operator.faults.rounds import awaits_round
 from faultlab_operator.faults.state import is_transient
 from faultlab_operator.kube.conditions import set_condition
@@ -60,7 +61,7 @@ class FaultStatusWriter:
             kind,
             value,
             reason,
-            message,
+            abridge([message]),
             generation=self.fault.metadata.generation,
             now=self._services.clock.now(),
         )
@@ -139,8 +140,10 @@ class FaultStatusWriter:
     def _find_problem_reason(self) -> str | None:
         """Returns the reason of the first condition that shows a problem, or None if none does."""
         status = self.fault.status
+        if status.is_false("Healed") and status.is_true(RECOVERED):
+            return "RecoveredLate"
         problems = [
-            *filter(status.is_false, ("Injected", "HealVerified", "EffectObserved", "Renewed")),
+            *filter(status.is_false, ("Injected", "HealVerified", RECOVERED, "EffectObserved", "Renewed")),
             *filter(status.is_true, ("Interrupted", "Restarted")),
         ]
         return self.get_reason(problems[0]) if problems else None

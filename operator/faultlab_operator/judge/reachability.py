@@ -45,6 +45,12 @@ def _find_pods_created_after(fault: FaultRecord, record: RunRecord) -> set[str]:
     return later
 
 
+def _selects_by_labels(fault: FaultRecord) -> bool:
+    """Returns whether the fault saw only the members with certain labels, so that others may have existed."""
+    selector = fault.spec.get("selector") or {}
+    return bool(selector.get("labelSelectors")) and not selector.get("wholeSystem")
+
+
 def compute_reachability(
     fault: FaultRecord, record: RunRecord, others: Sequence[FaultRecord] = ()
 ) -> Reachability:
@@ -58,6 +64,8 @@ def compute_reachability(
         cut += other.cut_edges
     ends = {edge.source for edge in cut} | {edge.target for edge in cut}
     later = _find_pods_created_after(fault, record) if cut else set()
+    if fault.members and not _selects_by_labels(fault):  # A change may have added members after the heal.
+        later.update(set(record.members.get(name, ())).difference(fault.members))
     # A member that left later in the run was still on one side of the partition.
     members = (
         *(member for member in record.members.get(name, ()) if member in ends or member not in later),

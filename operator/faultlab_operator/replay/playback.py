@@ -173,7 +173,9 @@ def _get_load_id(run: RecordedRun) -> str:
     """Returns the id of the run's LoadTest or, without a load, an id for the system's own clients."""
     spec = run.record.spec.get("load")
     if spec:
-        return format_id(Key("LoadTest", run.record.namespace, spec["system"]["name"]))
+        return format_id(
+            Key("LoadTest", run.record.namespace, run.record.load_name or spec["system"]["name"])
+        )
     system = _find_history_writers(run)[1] or run.record.scenario
     return format_id(Key("Clients", run.record.namespace, system.rpartition("/")[2]))
 
@@ -186,7 +188,7 @@ def _iter_load_documents(run: RecordedRun) -> Iterator[Load]:
         return
     spec: dict[str, Any] = record.spec.get("load") or {}
     if spec:
-        pods: tuple[str, ...] = (get_load_pod_name(spec["system"]["name"]),)
+        pods: tuple[str, ...] = (get_load_pod_name(record.load_name or spec["system"]["name"]),)
         system: str | None = run.get_system_id(record.system_under_load)
     else:
         pods, system = _find_history_writers(run)

@@ -137,6 +137,8 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """The load finished and its history was collected whole."""
     missed: int = 0
     """Operations that were due and that no client was free to start within a second."""
+    load_name: str = ""
+    """The name of the run's LoadTest. Empty without one, and where an earlier release used the system's."""
     load_shaped: bool = False
     """The locustfile's own LoadTestShape set the number of users."""
     check_deadline_s: float = 60.0

@@ -26,6 +26,7 @@ from faultlab_operator.scenario.manifests import (
     build_all_manifests,
     build_fault_manifest,
     build_system_manifest,
+    find_unrecorded_systems,
     get_all_systems,
     get_external_systems,
     get_loaded_system,
@@ -58,6 +59,8 @@ async def find_refusals(services: Services, scenario: Scenario, seed: int) -> tu
         *find_faults_without_targets(scenario),
         *find_hit_by_errors(scenario),
     ]
+    if scenario.spec.load is None:
+        problems += find_unrecorded_systems(scenario, services.cache)
     problems += (change_errors := find_change_errors(scenario))
     changed = [] if change_errors else build_changed_manifests(scenario)
     problems += find_capacity_errors(scenario.spec, services.settings)

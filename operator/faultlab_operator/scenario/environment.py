@@ -212,6 +212,8 @@ class Observation:
     judge_error: str = ""
     lost: str = ""
     """Describes gaps in the run's record, such as missed events or an operator's lost disk."""
+    interference: str = ""
+    """How somebody else's load can change the verdict. Empty if none can."""
 
     @property
     def awaited_images(self) -> list[str]:

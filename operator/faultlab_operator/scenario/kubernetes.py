@@ -51,7 +51,6 @@ from faultlab_operator.scenario.manifests import (
     build_fault_manifest,
     build_load_manifest,
     build_system_manifest,
-    find_unrecorded_system,
     get_load_name,
     get_loaded_system,
     get_own_systems,
@@ -62,6 +61,7 @@ from faultlab_operator.scenario.nemesis.plan import plan_faults
 from faultlab_operator.scenario.nemesis.recovery import CatchUpCheck
 from faultlab_operator.scenario.nemesis.targets import find_faults_without_links, find_target_errors
 from faultlab_operator.scenario.obstacles import add_obstacles
+from faultlab_operator.scenario.other_loads import describe_interference
 from faultlab_operator.scenario.ownership import classify_ownership
 from faultlab_operator.scenario.progress import read_progress
 from faultlab_operator.scenario.raw.manifests import is_plain
@@ -163,6 +163,7 @@ class KubernetesEnvironment:
             verdict=None if document is None else document.verdict,
             judge_error=run.judge_error or (run.judge.error if run.judge is not None else ""),
             lost=self._describe_lost_events(),
+            interference=describe_interference(scenario, cache),
         )
         if (scenario.status.phase or "Pending") not in _STARTUP_PHASES:
             if not run.programs.has_queried:
@@ -251,9 +252,6 @@ class KubernetesEnvironment:
     def _observe_load(self) -> ObservedLoad:
         """Returns the load's state or, without a load, that of the members that write their own histories."""
         if self._scenario.spec.load is None:
-            if system := find_unrecorded_system(self._scenario, self._services.cache):
-                problem = f"{system.kind} {system.name} keeps no history: create it without record: false"
-                return ObservedLoad(exists=True, failed=problem)
             return self._run.writers.refresh(list_history_writers(self._scenario, self._services.cache))
         status = self._services.loads.get_status(self._namespace, get_load_name(self._scenario))
         return observation.observe_load(self._scenario, self._services.cache, status)

@@ -89,13 +89,17 @@ def list_history_writers(scenario: Scenario, cache: Cache) -> tuple[str, ...]:
     return tuple(pods)
 
 
-def find_unrecorded_system(scenario: Scenario, cache: Cache) -> Key | None:
-    """Returns a system whose own clients should supply the run's history, but are set not to keep one."""
+def find_unrecorded_systems(scenario: Scenario, cache: Cache) -> list[str]:
+    """Returns an error for each system whose own clients should supply the run's history, but keep none."""
+    own, errors = get_own_systems(scenario), list[str]()
     for key in get_all_systems(scenario):
-        spec = (cache.get(*key) or {}).get("spec") or {}
+        spec = own[key].spec.wire() if key in own else (cache.get(*key) or {}).get("spec") or {}
         if SYSTEMS[key.kind].clients.histories is not None and spec.get("record") is False:
-            return key
-    return None
+            copy = "" if key in own else "copy it into the scenario's systems under another name, and "
+            errors.append(
+                f"{key.kind} {key.name} keeps no history that could be judged: {copy}leave record: false out"
+            )
+    return errors
 
 
 def _make_system_key(scenario: Scenario, system: SystemReference) -> Key:
@@ -123,9 +127,9 @@ def build_system_manifest(scenario: Scenario, system: SystemManifest) -> dict[st
 def get_load_name(scenario: Scenario) -> str:
     """Returns the name of the scenario's LoadTest, or an empty string without a load.
 
-    The LoadTest is named after the system under load, so that its page and pod are found without a lookup.
+    That is the name of the system under load, unless the run has chosen another.
     """
-    return "" if scenario.spec.load is None else scenario.spec.load.system.name
+    return "" if scenario.spec.load is None else scenario.status.load_name or scenario.spec.load.system.name
 
 
 def build_load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
@@ -160,7 +164,7 @@ def build_load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
     if timeouts.endpoints_ms or timeouts.request_ms > SILENT_START_S * 1000:
         annotations[TIMEOUTS] = msgspec.json.encode(timeouts).decode()
     return _build_owned_manifest(
-        scenario, "LoadTest", load.system.name, spec, annotations=annotations or None
+        scenario, "LoadTest", get_load_name(scenario), spec, annotations=annotations or None
     )
 
 
@@ -244,6 +248,11 @@ def build_fault_manifest(
     target = all_systems[0] if loaded is None and len(all_systems) == 1 else loaded
     if target is not None:
         spec.setdefault("selector", {"system": {"kind": target.kind, "name": target.name}})
+    if loaded is not None and isinstance(named := (spec.get("topology") or {}).get("loads"), list):
+        # The author knows the scenario's load by its usual name.
+        spec["topology"]["loads"] = [
+            get_load_name(scenario) if load == loaded.name else load for load in named
+        ]
     spec.setdefault("seed", (seed + index) % 2**53)
     return _build_owned_manifest(scenario, fault.kind, name, spec)
 

@@ -22,6 +22,7 @@ from faultlab_operator.scenario.manifests import (
     list_fault_keys,
     loads_a_service,
 )
+from faultlab_operator.scenario.other_loads import describe_rival_run
 from faultlab_operator.scenario.ownership import classify_ownership, describe_name_conflict, is_busy
 from faultlab_operator.scenario.raw.changes import describe_pending_change, find_last_progress
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout
@@ -75,13 +76,11 @@ def observe_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) ->
     is what the load's pod last reported, and is passed on only once the LoadTest has started.
     """
     obj = cache.get("LoadTest", scenario.metadata.namespace, get_load_name(scenario))
-    if obj is None:
-        return ObservedLoad()
-    owner = classify_ownership(obj, scenario, cache)
-    if owner == "foreign":
+    owner = None if obj is None else classify_ownership(obj, scenario, cache)
+    if obj is not None and owner == "foreign":
         return ObservedLoad(foreign=describe_name_conflict(obj, scenario, cache))
-    if owner == "leftover":
-        return ObservedLoad()
+    if obj is None or owner == "leftover":
+        return ObservedLoad(foreign=describe_rival_run(scenario, cache, None))
     resource = obj.get("status") or {}
     failed, ready = "", get_condition(obj, "Ready")
     if resource.get("phase") == "Failed":
@@ -95,6 +94,7 @@ def observe_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) ->
     pod = cache.get("Pod", scenario.metadata.namespace, get_load_pod_name(get_load_name(scenario)))
     return ObservedLoad(
         exists=True,
+        foreign=describe_rival_run(scenario, cache, obj),
         status=trusted_status,
         failed=failed,
         complaint=ready.get("message", "") if ready.get("reason") in CANNOT_START else "",
@@ -223,6 +223,7 @@ def _build_record(fault: FaultResource) -> FaultRecord:
         external_networks=status.external_networks,
         exempt_networks=status.exempt_networks,
         http=status.http_counts,
+        members=status.present,
         pods=tuple(sorted(FAULTS[fault.kind_name].touches(fault))) if status.is_true("Selected") else (),
         replacement=replaces(fault) if (replaces := FAULTS[fault.kind_name].replaces) else None,
     )

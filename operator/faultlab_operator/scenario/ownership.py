@@ -14,7 +14,7 @@ KIND: Final = "Scenario"
 Ownership = Literal["ours", "leftover", "foreign"]
 
 
-def _list_scenario_owners(obj: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def list_scenario_owners(obj: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     """Returns the object's owner references whose kind is Scenario."""
     return [owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("kind") == KIND]
 
@@ -24,7 +24,7 @@ def classify_ownership(obj: Mapping[str, Any], scenario: Scenario, cache: Cache)
 
     A leftover is being deleted, or belongs to a scenario that no longer exists.
     """
-    owners = _list_scenario_owners(obj)
+    owners = list_scenario_owners(obj)
     if any(owner.get("uid") == scenario.metadata.uid for owner in owners):
         return "ours"
     if obj["metadata"].get("deletionTimestamp"):
@@ -40,7 +40,7 @@ def is_busy(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> bool:
     """Returns whether the object belongs to another scenario that is still running."""
     if classify_ownership(obj, scenario, cache) != "foreign":
         return False
-    for owner in _list_scenario_owners(obj):
+    for owner in list_scenario_owners(obj):
         other = cache.get(KIND, scenario.metadata.namespace, owner["name"]) or {}
         if (other.get("status") or {}).get("phase") != "Done":
             return True
@@ -50,11 +50,11 @@ def is_busy(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> bool:
 def describe_name_conflict(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> str:
     """Says why the scenario cannot use this object's name, and what to do about it."""
     kind, name = obj["kind"], obj["metadata"]["name"]
-    owner = next(iter(_list_scenario_owners(obj)), None)
+    owner = next(iter(list_scenario_owners(obj)), None)
     if owner is None:
         taken = f"{kind} {name} exists already and does not belong to a scenario"
         if kind == "LoadTest":
-            return f"{taken}, and a load is named after its system: delete it; {RUN_AGAIN}"
+            return f"{taken}: delete it, or give the scenario another name; {RUN_AGAIN}"
         return (
             f"{taken}: leave it out of systems to use it as it is, delete it, or give the scenario's own "
             f"another name; {RUN_AGAIN}"

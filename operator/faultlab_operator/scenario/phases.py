@@ -124,6 +124,8 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, observed: Observatio
     for fault in observed.faults.values():
         progress = progress.add_reason(fault.interrupted)
     progress = progress.add_reason(observed.lost).note_pulling(now, is_pulling=bool(observed.awaited_images))
+    if progress.phase in ("WarmUp", "Fault", "Heal", "Settle"):
+        progress = progress.add_reason(observed.interference)
     for change in observed.load.status.changes if observed.load.status is not None else ():
         progress = progress.add_reason(change.message if change.from_outside else "")
     context = _Context(name, spec, progress, observed, now)
@@ -241,8 +243,7 @@ def _plan_pending(context: _Context) -> Step:
     Refuses the run otherwise, and if somebody else uses one of its names.
     """
     foreign = [system.foreign for system in context.observed.systems.values() if system.foreign]
-    if context.observed.load.foreign:
-        foreign.append(context.observed.load.foreign)
+    foreign += filter(None, (context.observed.load.foreign, context.observed.interference))
     if foreign:
         return context.refuse(foreign[:1], in_use=True)
     if context.observed.refusals is None:
@@ -297,6 +298,11 @@ def _plan_warm_up(context: _Context) -> Step:
     status = load.status
     if status is not None and status.phase == "stopped":
         return context.break_off("the load was stopped before anything was broken")
+    if status is not None and status.phase == "finished" and context.spec.load is None:
+        return context.break_off(
+            "the system's clients have finished, and record only one history: delete the system and create "
+            "it again, or write it in the scenario's systems"
+        )
     if status is not None and status.ended:
         if _has_plan_begun(status):
             # The warm-up was over, and a stop condition was met before the next status came.

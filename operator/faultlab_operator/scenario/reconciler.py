@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from faultlab.contract.run import VerdictDocument
 from faultlab.masking import Masker
 from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.formatting import abridge
 from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
@@ -25,6 +26,7 @@ from faultlab_operator.scenario.cleanup import clean_up
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
 from faultlab_operator.scenario.environment import Observation, Progress
 from faultlab_operator.scenario.kubernetes import KubernetesEnvironment
+from faultlab_operator.scenario.other_loads import choose_load_name
 from faultlab_operator.scenario.phases import Step, plan, should_clean_up
 from faultlab_operator.scenario.progress import build_report_url, read_progress, set_progress, set_verdict
 from faultlab_operator.scenario.resource import MAX_WARNINGS, Scenario, ScenarioStatus
@@ -91,6 +93,8 @@ class ScenarioReconciler:
             status.seed = scenario.spec.seed
         if status.seed is None:
             status.seed = random.SystemRandom().randrange(2**32)
+        if status.phase is None:
+            status.load_name = choose_load_name(scenario, self._services.cache)
         try:
             run = await self._get_or_create_run(scenario)
         except StorageError as error:
@@ -192,19 +196,19 @@ class ScenarioReconciler:
                 "Accepted",
                 accepted,
                 accepted_reason,
-                progress.refused or "the scenario can run",
+                "the scenario can run" if accepted else abridge(progress.reasons),
             ),
             (
                 "Progressing",
                 not done,
                 progress.phase,
-                problem or ("the run is over" if done else f"phase {progress.phase}"),
+                abridge([problem]) or ("the run is over" if done else f"phase {progress.phase}"),
             ),
             (
                 "Complete",
                 done,
                 status.verdict or "Running",
-                "; ".join([*status.reasons, *notes]) if done else "",
+                abridge([*status.reasons, *notes]) if done else "",
             ),
         ]
         for kind, value, reason, message in values:

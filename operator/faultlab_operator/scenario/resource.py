@@ -585,6 +585,11 @@ class ScenarioStatus(Status):
         default=None,
         description="The seed that was used; write it into spec.seed to repeat the random choices.",
     )
+    load_name: str | None = Field(
+        default=None,
+        max_length=63,
+        description="The run's LoadTest. It has its system's name or, if that is taken, SCENARIO-run.",
+    )
     run_id: str | None = Field(
         default=None, max_length=63, description="Identifies the operator process that runs it."
     )

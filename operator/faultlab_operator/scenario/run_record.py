@@ -14,6 +14,7 @@ from faultlab_operator.scenario.manifests import (
     fill_defaults,
     get_all_systems,
     get_external_systems,
+    get_load_name,
     get_loaded_system,
     get_own_systems,
 )
@@ -99,6 +100,7 @@ def build_run_record(
         versions=dict(versions),
         sticky=tuple(sticky),
         workloads=workloads,
+        load_name=get_load_name(scenario),
     )
 
 

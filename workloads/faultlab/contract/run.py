@@ -197,6 +197,8 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     """What each pod lost to a DiskFault with `loseUnsynced`. Empty in runs of earlier releases."""
     http: HttpCounts | None = None
     """The requests that an HttpFault met. None if no relay reported."""
+    members: tuple[str, ...] = ()
+    """The selected members that existed during a partition. Empty in runs of earlier releases."""
 
     @property
     def onset(self) -> str | None:

@@ -989,6 +989,23 @@ spec:
                 maxLength: 1024
                 type: string
                 description: More about its state or `reason`, in words.
+              members:
+                default: []
+                description: The members when the sides were chosen.
+                items:
+                  maxLength: 63
+                  type: string
+                maxItems: 320
+                type: array
+              joined:
+                default: []
+                description: Members that joined later. Each is put on the largest side that is not cut
+                  off.
+                items:
+                  maxLength: 63
+                  type: string
+                maxItems: 320
+                type: array
               zones:
                 additionalProperties:
                   items:

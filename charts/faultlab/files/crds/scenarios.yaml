@@ -2824,6 +2824,10 @@ spec:
                 type: integer
                 description: The seed that was used; write it into spec.seed to repeat the random choices.
                 format: int64
+              loadName:
+                maxLength: 63
+                type: string
+                description: The run's LoadTest. It has its system's name or, if that is taken, SCENARIO-run.
               runId:
                 maxLength: 63
                 type: string

@@ -4,6 +4,7 @@ from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, UiAction, Variant, Verb
 from faultlab_operator.faults.partition.cuts import get_affected_pods, injections
+from faultlab_operator.faults.partition.newcomers import admit_newcomers
 from faultlab_operator.faults.partition.proof import prove
 from faultlab_operator.faults.partition.resource import NetworkPartition
 from faultlab_operator.faults.partition.selection import OBSTACLES, choose
@@ -15,6 +16,7 @@ FAULT: Final = FaultKind(
     # The spec does not say which addresses the pods have: in a run, it is the agent that refuses.
     variants=(Variant("IPv6 pods", ("nftables-ipv6",), lambda _: False),),
     choose=choose,
+    admit=admit_newcomers,
     touches=get_affected_pods,
     injections=injections,
     prove=prove,

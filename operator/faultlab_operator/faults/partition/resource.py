@@ -220,6 +220,11 @@ class NetworkPartitionSpec(FaultSpec):
         return self.topology.type == "zones" and self.topology.zones is None
 
     @property
+    def named_loads(self) -> tuple[str, ...]:
+        """The LoadTests that a `clients` topology cuts off, if it names any."""
+        return tuple(self.topology.loads or ())
+
+    @property
     def all_sides(self) -> tuple[Side, ...]:
         """The topology's `with` and `towards` sides, as far as they are given."""
         return tuple(side for side in (self.topology.with_, self.topology.towards) if side is not None)
@@ -259,6 +264,14 @@ class NetworkPartitionStatus(FaultStatus):
     cut_off: list[StatusName] = Field(
         default_factory=list, max_length=MAX_PODS, description="Members on the cut-off side."
     )
+    members: list[StatusName] = Field(
+        default_factory=list, max_length=MAX_PODS, description="The members when the sides were chosen."
+    )
+    joined: list[StatusName] = Field(
+        default_factory=list,
+        max_length=MAX_PODS,
+        description="Members that joined later. Each is put on the largest side that is not cut off.",
+    )
     zones: dict[str, Annotated[list[StatusName], Field(max_length=MAX_PODS)]] | None = Field(
         default=None, max_length=128, description="The members of each zone, as the nodes' labels gave them."
     )
@@ -293,6 +306,11 @@ class NetworkPartitionStatus(FaultStatus):
     def separated(self) -> tuple[str, ...]:
         """The members on the cut-off side."""
         return tuple(self.cut_off)
+
+    @property
+    def present(self) -> tuple[str, ...]:
+        """The members among which the sides were chosen, and those that joined later."""
+        return (*self.members, *self.joined)
 
 
 class NetworkPartition(FaultResource):

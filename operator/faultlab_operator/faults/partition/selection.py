@@ -63,6 +63,13 @@ def choose(partition: NetworkPartition, scope: Scope, others: tuple[NetworkParti
     if partition.spec.needs_node_labels and status.zones is None:
         status.zones = group_by_zone_label(partition.spec.topology, scope)
     selection = select(partition.spec, scope.roster, scope.load_pods, status.seed or 0, status.zones)
+    status.members = list(scope.members)
+    record_selection(partition, scope, selection)
+
+
+def record_selection(partition: NetworkPartition, scope: Scope, selection: Selection) -> None:
+    """Writes the cut-off side, the cut edges and their description into the status."""
+    status = partition.status
     status.cut_off = list(selection.cut_off)
     if count_edges(selection.grudge) > MAX_LISTED:
         status.cut_edges, status.cut_matrix = [], EdgeMatrix.of(selection.grudge)

@@ -4,7 +4,7 @@ from typing import Final
 
 from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
 from faultlab_operator.faults.contract import ApiFault, FaultKind, Verb
-from faultlab_operator.faults.pod.removal import step
+from faultlab_operator.faults.pod.removal import find_successors, step
 from faultlab_operator.faults.pod.resource import PodFault
 from faultlab_operator.faults.pod.workloads import find_workloads
 from faultlab_operator.faults.roles import choose_targets
@@ -50,6 +50,12 @@ FAULT: Final[FaultKind[PodFault]] = FaultKind(
     makes=_get_label,
     verb_for=_choose_verb,
     kills=_list_ended_containers,
-    api=ApiFault(prepare=find_workloads, step=step, policy=POLICY_NAME, consent_label=CONSENT_LABEL),
+    api=ApiFault(
+        prepare=find_workloads,
+        step=step,
+        policy=POLICY_NAME,
+        consent_label=CONSENT_LABEL,
+        find_successors=find_successors,
+    ),
     replaces=lambda fault: fault.status.replacement,
 )

@@ -12,6 +12,7 @@ from faultlab.text import join_names
 from faultlab_operator.common.formatting import join_names_with_was
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.common.workloads import abbreviate_names
+from faultlab_operator.core.cache import Object
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.errors import KubeError, NotFound, Unavailable
 from faultlab_operator.faults.contract import ApiPass, StatusWriter
@@ -212,11 +213,7 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
     needs, and otherwise False, with a warning that says why.
     """
     status, write = fault.status, context.write
-    lacking: list[Unready] = []
-    for workload in status.workloads:
-        found = progress.find_unready(status, workload)
-        if found and (found[0].pod or await _wants_more_pods(context.kube, fault, workload)):
-            lacking += found
+    lacking = await _find_lacking(context.kube, fault)
     remaining = [pod.name for pod in status.pods if not pod.gone_at and not pod.protected]
     status.healed_at = format_time(now)
     if not lacking and not remaining:
@@ -249,6 +246,32 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
     write.condition("Healed", False, reason, message)
     write.condition("HealVerified", False, reason, message)
     await write.save("HealNotVerified", message, warning=True)
+
+
+async def find_successors(kube: "KubeClient", fault: PodFault, now: datetime) -> dict[str, Object | None]:
+    """Returns the successors and the remaining old pods by name, and None for each workload that lacks a pod.
+
+    Raises KubeError.
+    """
+    pods = await kube.list("Pod", fault.target_namespace, find_common_labels(fault.status.workloads))
+    current = fault.model_copy(deep=True)  # The status keeps what happened within the fault's time.
+    progress.observe(current.status, pods, now, earliest=now)
+    uids = {pod.uid for pod in current.status.successors} | {pod.uid for pod in current.status.pods}
+    found: dict[str, Object | None] = {
+        pod["metadata"]["name"]: pod for pod in pods if pod["metadata"]["uid"] in uids
+    }
+    lacking = await _find_lacking(kube, current)
+    return found | {unready.workload: None for unready in lacking if unready.pod is None}
+
+
+async def _find_lacking(kube: "KubeClient", fault: PodFault) -> list[Unready]:
+    """Returns the successors that are not Ready, and the workloads that want more pods than they have."""
+    lacking: list[Unready] = []
+    for workload in fault.status.workloads:
+        found = progress.find_unready(fault.status, workload)
+        if found and (found[0].pod or await _wants_more_pods(kube, fault, workload)):
+            lacking += found
+    return lacking
 
 
 async def _wants_more_pods(kube: "KubeClient", fault: PodFault, workload: Workload) -> bool:

@@ -12,9 +12,11 @@ import msgspec
 
 from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.web_ui import TICK_MS, Gone, LogEnds, Mark, Run, Spread, Tick
+from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.resource import RECOVERED
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.web_ui.journal import RETENTION_MS, Journal
 from faultlab_operator.http.web_ui.lab_snapshot import LabDocument, LabSnapshots
@@ -142,16 +144,26 @@ class LabWatcher:
             self._failed = True
 
     def _on_object_changed(self, key: Key, before: Object | None, after: Object | None) -> None:
-        """Requests a refresh if the object's kind is watched, and adds a Scenario's new warnings to the
-        journal.
+        """Requests a refresh if the object's kind is watched, and adds a Scenario's new warnings and the
+        recovery of a fault's targets to the journal.
         """
         if key.kind in _WATCHED_KINDS:
             self._changed.set()
+        if key.kind in FAULTS and before is not None and after is not None:
+            self._mark_recovery(key, before, after)
         if key.kind == "Scenario" and before is not None and after is not None:
             now_ms, old_warnings = self._now_ms(), _get_warnings(before)
             for warning in _get_warnings(after):
                 if warning not in old_warnings:
                     self._journal.add(Mark(now_ms, "Warning", warning, of=after["metadata"]["uid"]), now_ms)
+
+    def _mark_recovery(self, key: Key, before: Object, after: Object) -> None:
+        """Adds a mark to the journal when a fault reports that a target is down, and when that is over."""
+        old, new = get_condition(before, RECOVERED), get_condition(after, RECOVERED)
+        if (old.get("status") == "False") != (new.get("status") == "False") and new:
+            system = (after["spec"].get("selector") or {}).get("system")
+            of = format_id(Key(system["kind"], key.namespace, system["name"]) if system else key)
+            self._journal.add(Mark(self._now_ms(), new["reason"], new["message"], of=of), self._now_ms())
 
     def _update_subscriptions(self, systems: frozenset[Key]) -> None:
         """Subscribes to the member events of exactly these systems, and drops others' alarm counts."""

@@ -70,6 +70,7 @@ CHECKS: Final = (
 # Clients ask proposers, because a learner may not know the chosen value yet.
 SYSTEM: Final = group_system(PaxosGroup, _build_plan, endpoints="proposer")._replace(
     speaks=lambda _: "paxos",
+    shared_by_loads=lambda _: "its only decision",
     checks=Checks(CHECKS),
     display=Display(account=_build_report_section),
 )

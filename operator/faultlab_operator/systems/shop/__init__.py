@@ -14,6 +14,7 @@ from faultlab_operator.systems.shop.resource import OrderProcessing
 SYSTEM: Final = group_system(OrderProcessing, build_plan, endpoints="orders")._replace(
     roles=ROLES,
     speaks=lambda _: "shop",
+    shared_by_loads=lambda _: "its stock and its accounts",
     # An order is a dozen messages and transactions, so a few of them say as much as hundreds of writes.
     load_profile=lambda _: LoadProfile(
         min_operations_per_fault=10, late_ms=500, quiet_ms=1000, outage_ms=1500

@@ -129,6 +129,26 @@ async def test_a_workload_that_was_scaled_down_lacks_no_successor(lab: WorkloadL
     assert lab.conditions(key) == HEALED
 
 
+@pytest.mark.parametrize(("created", "named"), [(True, "web-c"), (False, "web")])
+async def test_the_status_follows_a_successor_that_comes_too_late(
+    lab: WorkloadLab, created: bool, named: str
+) -> None:
+    key = await lab.begin("delete", "web-a")
+    lab.vanish("web-a")
+    if created:
+        lab.run("web-c", ready=False)
+    for after_s in (0, 21, 1, 600):
+        status = await lab.step(key, after_s)
+    assert (status["reason"], lab.conditions(key)["Recovered"]) == ("SuccessorNotReady", "False")
+    assert lab.message(key, "Recovered").startswith(f"{named} ")
+    record = lab.parsed(key).status.replacement
+    lab.run("web-c")
+    status = await lab.step(key, 1)
+    assert (status["state"], status["reason"]) == ("Failed", "RecoveredLate")
+    assert (lab.conditions(key)["Healed"], lab.conditions(key)["Recovered"]) == ("False", "True")
+    assert lab.parsed(key).status.replacement == record, "a run is judged by the fault's own time"
+
+
 async def test_a_fault_that_is_ended_early_does_not_blame_the_successor(lab: WorkloadLab) -> None:
     key = await lab.begin("delete", "web-a", duration="1h")
     lab.vanish("web-a")

@@ -60,6 +60,17 @@ def test_a_partition_is_described_by_its_links(tmp_path: Path, name: str) -> Non
     assert "cuts off demo" not in page
 
 
+@pytest.mark.parametrize(("selector", "is_bridge"), [({}, False), ({"labelSelectors": {"a": "b"}}, True)])
+def test_a_member_that_was_added_after_the_heal_is_no_bridge(
+    selector: dict[str, object], is_bridge: bool
+) -> None:
+    """A fault that selects by labels does not know the other members, which may have been there."""
+    members = ("demo-0", "demo-1", "demo-2", "demo-3")
+    record = short_run(cut_edges=cut("01 02 03"), members=members, spec={"selector": selector}).record
+    (sentence,) = describe_onset(record.faults[0], record, Window(S, 3 * S))
+    assert ("demo-4" in sentence.text) == is_bridge
+
+
 def test_failures_on_one_side_are_reported_although_writes_went_on(tmp_path: Path) -> None:
     made = short_run(lambda op: op.member == "demo-4" and S <= op.time < 3 * S, cut_edges=cut("40 41 42 43"))
     verdict = recounted(made, tmp_path)

@@ -103,13 +103,14 @@ async def test_a_failed_load_counts_only_for_the_run_that_made_it(lab: Lab, uid:
     assert bool(observe_load(make_scenario(), lab.cache, None).failed) == failed
 
 
-async def test_a_users_load_of_the_same_name_refuses_the_run_and_is_left_alone(
+async def test_users_loads_with_both_possible_names_refuse_the_run_and_are_left_alone(
     lab: Lab, reconciler: ScenarioReconciler
 ) -> None:
     put(lab, "LoadTest", "demo")
+    put(lab, "LoadTest", "run-run")
     status = await run(lab, await lab.scenario(), reconciler)
     assert status["verdict"] == "Inconclusive"
-    assert_mentions(status["reasons"][0], "LoadTest demo", "exists")
+    assert_mentions(status["reasons"][0], "LoadTest run-run", "exists")
     assert (lab.cache.get(*DEMO), lab.kube.deleted) == (None, [])
 
 

@@ -194,7 +194,7 @@ async def test_what_an_api_server_would_not_take_is_refused_before_anything_is_m
     ]
     accepted = next(condition for condition in status["conditions"] if condition["type"] == "Accepted")
     assert (accepted["status"], accepted["reason"]) == ("False", "Refused")
-    assert accepted["message"] == "; ".join(status["reasons"])
+    assert accepted["message"] == f"{status['reasons'][0]} (and 2 more)"
     assert lab.cache.keys("RaftCluster") == set()
 
 

@@ -93,6 +93,30 @@ async def test_a_runs_new_warning_is_a_mark(page: aiohttp.ClientSession, lab: Ro
         assert (mark.message, mark.of) == ("the fault is too short", "r")
 
 
+async def test_a_target_that_stays_down_and_its_return_are_marks(
+    page: aiohttp.ClientSession, lab: Room
+) -> None:
+    def fault(status: str, reason: str) -> dict[str, Any]:
+        metadata = {"name": "kill", "namespace": "lab", "uid": "k", "resourceVersion": reason}
+        selector = {"system": {"kind": "RaftCluster", "name": "demo"}}
+        spec = {"selector": selector, "mode": "one", "action": "kill", "duration": "1s"}
+        conditions = [{"type": "Recovered", "status": status, "reason": reason, "message": reason.lower()}]
+        return {
+            "kind": "ProcessFault",
+            "metadata": metadata,
+            "spec": spec,
+            "status": {"conditions": conditions},
+        }
+
+    async with page.get("/v1/lab/stream") as answer:
+        updates = changes(answer)
+        await first(updates, Lab)
+        for condition in (("Unknown", "Waiting"), ("False", "TargetDown"), ("True", "TargetsBack")):
+            lab.cache.put(fault(*condition))
+        marks = [await first(updates, Mark, of="RaftCluster/lab/demo") for _ in range(2)]
+        assert [mark.message for mark in marks] == ["targetdown", "targetsback"]
+
+
 async def test_it_begins_with_the_lab_and_reports_what_changes(
     page: aiohttp.ClientSession, lab: Room
 ) -> None:
