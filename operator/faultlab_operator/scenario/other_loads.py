@@ -19,7 +19,7 @@ from faultlab_operator.systems import SYSTEMS
 _SILENT_PHASES: Final = ("Stopped", "Finished", "Failed")
 _CHECKS_OF_ALL_WORK: Final = frozenset(
     {*SYSTEM_MEASURES, NO_LEAKS.name, *(name for name, figure in FIGURES.items() if figure.by.sampled)}
-)
+) - {"voters"}
 """The checks that measure the members, which work for every load."""
 
 
