@@ -78,6 +78,11 @@ Then EffectObserved is False, and they continue each second.
 """
 VERIFY_WINDOW_S = 10.0
 """How long probes are repeated after the heal; then HealVerified is False for good."""
+INHERITED_VERIFY_WINDOW_S = 180.0
+"""The same for a fault outside a run that an earlier operator injected.
+
+After a restart of all nodes, agents and pods need that long. Giving up would cancel the fault's later rounds.
+"""
 FAST_POLL_S = 0.1
 ACTIVE_POLL_S = 0.5
 FOLLOW_POLL_S = 0.2
@@ -96,6 +101,7 @@ class FaultReconciler:
     def __init__(self, services: Services, agents: Agents) -> None:
         self._services = services
         self._agents = agents
+        self._started_at = services.clock.now()
         self._leases = Leases(self._agents, services.clock, self._compute_wanted)
         self._faults = FaultIndex(services.cache)
         self._access = NamespaceAccess(services)
@@ -633,7 +639,7 @@ class FaultReconciler:
         return await self._verify_heal(fault, write)
 
     async def _verify_heal(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
-        """Probes that the effect is gone, and sets HealVerified, giving up after `VERIFY_WINDOW_S`.
+        """Probes that the effect is gone, and sets HealVerified, or gives up after a while.
 
         Returns the seconds until the next pass, or None if none is needed.
         """
@@ -646,10 +652,15 @@ class FaultReconciler:
             write.condition("HealVerified", True, "ProbesAgree", proof.said)
             await write.save("HealVerified", f"probes prove the heal of {status.shown}")
             return 0.0 if awaits_round(fault) else None
-        given_up = now - parse_time(status.healed_at) > timedelta(seconds=VERIFY_WINDOW_S)
+        is_inherited = parse_time(status.injected_at or status.healed_at) < self._started_at
+        window_s = INHERITED_VERIFY_WINDOW_S if is_inherited and not fault.scenario else VERIFY_WINDOW_S
+        waited_s = (now - parse_time(status.healed_at)).total_seconds()
+        given_up = waited_s > window_s
         write.condition("HealVerified", False if given_up else None, "ProbesDisagree", proof.said)
         await write.save(*(("HealNotVerified", proof.said) if given_up else ()), warning=given_up)
-        return None if given_up else FAST_POLL_S
+        if given_up:
+            return None
+        return FAST_POLL_S if waited_s < VERIFY_WINDOW_S else RETRY_S
 
     async def _probe(self, fault: FaultResource, *, active: bool) -> Proof:
         """Proves the effect if `active`, otherwise the heal. The proof fails if nothing can be measured."""

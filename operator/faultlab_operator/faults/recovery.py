@@ -8,11 +8,13 @@ happens to them later is not this fault's doing. A fault that ended no container
 from datetime import datetime
 from typing import Final
 
+from faultlab.text import join_names
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.formatting import abridge
 from faultlab_operator.common.pod_problems import MIN_UPTIME, describe_instability
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.common.times import parse_time
+from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.errors import NotYet, Refusal
@@ -56,7 +58,7 @@ async def report_recovery(services: Services, fault: FaultResource, write: Fault
     elif problems:
         recovered, reason, message = False, "TargetDown", abridge(problems)
     else:
-        recovered, reason, message = True, "TargetsBack", f"{status.shown} came back"
+        recovered, reason, message = True, "TargetsBack", f"{join_names(abbreviate_names(sorted(targets)))} came back"
     write.condition(RECOVERED, recovered, reason, message)
     is_down = status.is_false(RECOVERED)
     if (was_down or is_down) and not fault.scenario:  # A run quotes the message, and judges recovery itself.

@@ -2,11 +2,13 @@
 
 from collections.abc import AsyncIterator
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
+from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.reconciler import FaultReconciler
 
 from tests.support.sentences import assert_mentions
@@ -60,6 +62,7 @@ async def test_a_target_that_stays_down_is_reported_until_it_is_back(lab: Steppe
     set_container(lab, running=True, ready=True)
     status = await lab.step(key, 6)
     assert (lab.conditions(key)["Recovered"], status.get("reason")) == ("True", None)
+    assert_mentions(status["message"], "demo-1", "back")
     assert [reason for reason, _ in lab.kube.events][-2:] == ["TargetDown", "TargetsBack"]
 
     set_container(lab, running=False)
@@ -88,6 +91,24 @@ async def test_a_fault_that_waits_for_its_next_round_reports_its_target(lab: Ste
     key = await run_until_healed(lab, repeat={"times": 2, "gap": "10m"})
     status = await lab.step(key, 6)
     assert (status["state"], status["reason"]) == ("Scheduled", "TargetDown")
+
+
+@pytest.mark.parametrize(("restarted", "verified"), [(True, "True"), (False, "False")])
+async def test_a_heal_after_a_restart_of_everything_waits_for_the_agents(
+    lab: SteppedLab, monkeypatch: pytest.MonkeyPatch, restarted: bool, verified: str
+) -> None:
+    key = lab.fault(duration="2s")
+    await lab.step(key)
+    lab.clock.elapsed_s += 2
+    if restarted:
+        await lab.reconciler.close()
+        lab.reconciler = FaultReconciler(lab.services, lab.agents)  # type: ignore[arg-type]
+    with monkeypatch.context() as away:
+        away.setattr(lab.agents, "fetch_states", AsyncMock(side_effect=AgentError("it is starting")))
+        assert "healedAt" in await lab.step(key)
+        await lab.step(key, 60)
+    await lab.step(key, 1)
+    assert lab.conditions(key)["HealVerified"] == verified
 
 
 async def test_a_target_whose_system_was_deleted_is_not_missed(lab: SteppedLab) -> None:
