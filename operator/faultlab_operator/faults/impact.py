@@ -23,7 +23,9 @@ from faultlab_operator.faults.scope import find_scope, locate_pods
 from faultlab_operator.faults.state import is_finished
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
-RESTART_ADVICE: Final = "a liveness probe may have failed or the node was restarted, see `kubectl describe pod`"
+RESTART_ADVICE: Final = (
+    "a liveness probe may have failed or the node was restarted, see `kubectl describe pod`"
+)
 
 
 def list_affected_pods(fault: FaultResource, cache: Cache) -> list[Object]:

@@ -58,7 +58,11 @@ async def report_recovery(services: Services, fault: FaultResource, write: Fault
     elif problems:
         recovered, reason, message = False, "TargetDown", abridge(problems)
     else:
-        recovered, reason, message = True, "TargetsBack", f"{join_names(abbreviate_names(sorted(targets)))} came back"
+        recovered, reason, message = (
+            True,
+            "TargetsBack",
+            f"{join_names(abbreviate_names(sorted(targets)))} came back",
+        )
     write.condition(RECOVERED, recovered, reason, message)
     is_down = status.is_false(RECOVERED)
     if (was_down or is_down) and not fault.scenario:  # A run quotes the message, and judges recovery itself.
