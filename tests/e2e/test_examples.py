@@ -1,5 +1,6 @@
 """The README's path: the manifests of examples/ and their faults, applied as they are."""
 
+from functools import partial
 from typing import Any
 
 import pytest
@@ -49,6 +50,22 @@ def test_the_raft_store_elects_another_leader_under_its_load(world_lab: Lab, nam
     assert len(cut_off) == 2
     wait_until(lambda: get_leader() not in (None, "", *cut_off), "the majority has a leader", WITHIN_S)
     await_more_successes(world_lab, namespace, "my-raft")
+
+
+@pytest.mark.soak
+def test_scenarios_judge_the_raft_store_beside_its_load(world_lab: Lab, namespace: str) -> None:
+    apply(world_lab, namespace, "examples/raft.yaml")
+    await_more_successes(world_lab, namespace, "my-raft")
+    scenario = read_yaml(ROOT / "chaos/scenarios/raft-leader-partition.yaml")
+    del scenario["spec"]["systems"]
+    scenario["spec"].pop("alternatives", None)
+    scenario["spec"]["load"]["system"]["name"] = "my-raft"
+    for name in ("first", "second"):
+        world_lab.put(namespace, {**scenario, "metadata": {"name": name}})
+        wait_until(partial(world_lab.holds, "scenario", name, "Complete", namespace), "a verdict", 180)
+        status = world_lab.status_of("scenario", name, namespace)
+        assert (status["verdict"], status["loadName"]) == ("Pass", f"{name}-run"), status.get("reasons")
+        await_more_successes(world_lab, namespace, "my-raft")
 
 
 def test_only_etcd_fences_the_paused_holder_and_both_locks_outlive_a_partition(
