@@ -1,7 +1,7 @@
 """Builds a LoadTest's ConfigMap and Pod.
 
-The Pod has no controller, because a load that died must not start again and spoil its history. Its workers
-are processes in that one Pod, so that they share a monotonic clock and a disk.
+The kubelet never restarts the load, because only the operator knows whether it has a history to spoil or has
+been stopped. The workers are processes in the one Pod, so that they share a monotonic clock and a disk.
 """
 
 import hashlib
@@ -14,10 +14,12 @@ import msgspec
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import (
     FOLLOW_MEMBERS,
+    PROGRESS,
     TOKEN_DIGEST,
     Arrival,
     Keys,
     LoadConfig,
+    LoadProgress,
     Locustfile,
     Mix,
     OwnClient,
@@ -50,8 +52,10 @@ from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.loads.client import resolve_weights
 from faultlab_operator.loads.locustfile import DEFAULT_KEY
 from faultlab_operator.loads.resource import LoadTest
+from faultlab_operator.loads.standing import is_standing
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile, Tls
+from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 APP: Final = "load"
 COMPONENT: Final = "load"
@@ -67,6 +71,7 @@ PROTOCOL_WITH_SESSIONS: Final = "faultlab"
 """The protocol of stores that apply a write once, however often it is sent."""
 COPY_KEY_PREFIX: Final = "env."
 """Prefixes the keys in a `SecretCopy`, so that the copy cannot be used as the Secret of a login."""
+_NO_PROGRESS: Final = LoadProgress()
 
 
 class SecretCopy(NamedTuple):
@@ -190,10 +195,11 @@ def build_load_config(
     tls: Tls | None = None,
     options: Mapping[str, str] | None = None,
     secrets: SecretCopy | None = None,
+    restarts: int = 0,
 ) -> LoadConfig:
     """Builds the load pod's configuration. `seed` is used if the spec has none.
 
-    `build_load_children` explains the other parameters.
+    `restarts` is the number of the load's earlier pods. `build_load_children` explains the other parameters.
     """
     spec = load.spec
     code = convert_locustfile(load, secrets.variables if secrets else ())
@@ -211,8 +217,7 @@ def build_load_config(
         login_dir=LOGIN_FOLDER if _choose_login_secret(load, login) is not None else None,
         record=spec.record,
         seed=spec.seed if spec.seed is not None else seed,
-        # A system may outlive a load: what an earlier one wrote must not be read by this one.
-        key_prefix=f"{load.metadata.uid[:8]}-",
+        key_prefix=_choose_key_prefix(load, restarts),
         speaks=speaks,
         reads=spec.reads,
         shape=convert_shape(load),
@@ -235,6 +240,24 @@ def build_load_config(
         follows_members=True if FOLLOW_MEMBERS in load.metadata.annotations else msgspec.UNSET,
         response_bodies=False if NO_RESPONSE_BODIES in load.metadata.annotations else msgspec.UNSET,
     )
+
+
+def _choose_key_prefix(load: LoadTest, restarts: int) -> str:
+    """Returns the prefix of the load's keys.
+
+    A system outlives its loads, so a pod gets fresh keys: it must not read what an earlier one wrote, or
+    repeat the id of an order. Only plain reads and writes that nobody checks can keep a readable name, and
+    only in the lab's own systems, where it cannot be that of a user's key.
+    """
+    operations = {name for name, weight in load.spec.weights.items() if weight}
+    if (
+        is_standing(load)
+        and load.spec.system.kind != EXTERNAL_SYSTEM_KIND
+        and operations <= {"read", "write"}
+    ):
+        return f"{load.metadata.name}-"
+    suffix = f"r{restarts}" if restarts else ""
+    return f"{load.metadata.uid[:8]}{suffix}-"
 
 
 def _read_timeouts(load: LoadTest) -> Timeouts | msgspec.UnsetType:
@@ -260,12 +283,14 @@ def build_load_children(
     secrets: SecretCopy | None = None,
     token: str = "",
     pulls: PullPolicies = DEFAULT_PULLS,
+    progress: LoadProgress = _NO_PROGRESS,
 ) -> list[Object]:
     """Returns the load's ConfigMap and Pod.
 
     `login` names the Secret with the clients' login, unless the LoadTest names its own. A pod that runs a
     user's code refers to no Secret except `secrets`, and gets `certificates`, the CA of `tls`, through its
     ConfigMap. `token` authorizes changing the members' addresses and reading response bodies.
+    `progress` is that of the load's earlier pods.
     """
     name = load.metadata.name
     labels = build_child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)
@@ -279,6 +304,7 @@ def build_load_children(
         tls=tls,
         options=options,
         secrets=secrets,
+        restarts=progress.restarts,
     )
     config = build_config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, settings)
     if (user_code := load.spec.own_code) is not None:
@@ -294,12 +320,15 @@ def build_load_children(
         "traffic.sidecar.istio.io/excludeInboundPorts": str(LOCUST_PORT),
         "config.linkerd.io/skip-inbound-ports": str(LOCUST_PORT),
     }
-    pod = {
+    pod: Object = {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {**metadata, "annotations": mesh_annotations},
         "spec": _build_pod_spec(load, _choose_login_secret(load, login), tls, image, pulls, token, secrets),
     }
+    pod["spec"]["containers"][0]["env"].append(
+        {"name": PROGRESS, "value": msgspec.json.encode(progress).decode()}
+    )
     return [config, pod]
 
 

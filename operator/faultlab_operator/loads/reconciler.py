@@ -1,4 +1,4 @@
-"""Reconciles a LoadTest: waits for its system, starts its pod once, and reports its progress."""
+"""Reconciles a LoadTest: waits for its system, runs its pod, and reports its progress."""
 
 import logging
 from collections.abc import Mapping
@@ -8,13 +8,16 @@ import msgspec
 from pydantic import ValidationError
 
 from faultlab.contract.labels import SCENARIO
-from faultlab.contract.load import FOLLOW_MEMBERS, LoadOffer, LoadStatus
-from faultlab.contract.locustfile.settings import describe_ignored_settings
+from faultlab.contract.load import FOLLOW_MEMBERS, LoadOffer, LoadProgress, LoadStatus
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
+from faultlab_operator.children.apply import ChildrenApplier
+from faultlab_operator.children.common import Object, compute_digest
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
+from faultlab_operator.children.standing_pod import delete_if_obsolete, has_ended, keep_pod
 from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.common.pod_problems import find_pod_problem
+from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberUnreachable, Refused
 from faultlab_operator.kube.conditions import set_condition
@@ -25,9 +28,33 @@ from faultlab_operator.loads.own_code import (
     read_ca_certificates,
     reword_for_field,
 )
-from faultlab_operator.loads.pod import build_load_children, convert_arrival, derive_token, get_load_pod_name
+from faultlab_operator.loads.pod import (
+    SecretCopy,
+    build_load_children,
+    convert_arrival,
+    derive_token,
+    get_load_pod_name,
+)
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
 from faultlab_operator.loads.secrets import copy_secrets
+from faultlab_operator.loads.standing import (
+    POD_ENDED,
+    POD_GONE,
+    build_progress,
+    can_restart,
+    describe_passed_limit,
+    is_standing,
+    read_progress,
+)
+from faultlab_operator.loads.status import (
+    advise_rerun,
+    describe_image_problem,
+    describe_load,
+    describe_pod_end,
+    extract_counters,
+    find_start_time,
+    has_exited_by_itself,
+)
 from faultlab_operator.resources.base import Condition, Resource
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -39,11 +66,8 @@ REQUEUE_S: Final = 1.0
 MIN_COUNTERS_INTERVAL_S: Final = 1.0
 """The minimum interval between status writes that only update counters."""
 REQUEUE_AFTER_REFUSAL_S: Final = 30.0
-MAX_DETAIL_LENGTH: Final = 1500
-"""How many characters of a container's message are kept. A condition's message may have 2048."""
-MIN_COMPLETED_SHARE: Final = 0.9
-"""The share of scheduled operations that a load must complete to count as keeping up."""
 
+_NO_RATES: Final = dict.fromkeys(("users", "operations_per_second", "p50_ms", "p99_ms"))
 _PHASES: Final = {
     "starting": "Starting",
     "running": "Running",
@@ -57,13 +81,14 @@ _PHASES: Final = {
 class LoadTestReconciler:
     """Starts each LoadTest's pod, and copies the load's progress into the status.
 
-    The pod is created only once. If it is deleted or fails it is not replaced, because a second pod would
+    A standing load gets a new pod whenever it loses one. Any other load runs once, because a second pod would
     write a second history over the first.
     """
 
     def __init__(self, services: Services) -> None:
         self._services = services
         self._counters_written_at: dict[Key, float] = {}
+        self._children = ChildrenApplier(services)
 
     async def reconcile(self, key: Key) -> float | None:
         """Starts a LoadTest's pod, or copies the progress of its pod into the status.
@@ -75,6 +100,7 @@ class LoadTestReconciler:
         obj = services.cache.get(*key)
         if obj is None or is_terminating(obj):
             self._counters_written_at.pop(key, None)
+            self._children.forget(key)
             services.loads.forget(key.namespace, key.name)
             return None
         try:
@@ -93,17 +119,16 @@ class LoadTestReconciler:
         return await self._reconcile_with_pod(key, load, pod)
 
     async def _reconcile_without_pod(self, load: LoadTest) -> float | None:
-        """Starts the load once its system is Ready, or fails it if its pod has been deleted.
+        """Starts the load once its system is Ready, or reports its end if it cannot get another pod.
 
-        Until then the status says Waiting. Returns the seconds until the next pass; None if the pod is gone.
+        Until then the status says Waiting. Returns the seconds until the next pass; None after the end.
         """
-        if load.status.pod is not None:
-            if load.status.phase not in ("Finished", "Failed"):
-                message = (
-                    f"the load's pod {load.status.pod} was deleted, and a load runs once: delete this "
-                    "LoadTest and apply it again"
-                )
-                await self._write_status(load, "Failed", False, "PodGone", message)
+        if load.status.pod is not None and not can_restart(load):
+            await self._report_end(load, POD_GONE, f"the load's pod {load.status.pod} was deleted")
+            return None
+        if limit := describe_passed_limit(load, self._services.clock.now()):
+            load.status.ended = limit
+            await self._write_status(load, "Finished", False, "Finished", f"the load ended {limit}")
             return None
         namespace, system = load.metadata.namespace, load.spec.system
         manifest = self._services.cache.get(system.kind, namespace, system.name)
@@ -124,17 +149,14 @@ class LoadTestReconciler:
             message = f"{system.kind} {system.name} is not Ready yet{detail}"
             await self._write_status(load, "Waiting", False, "SystemNotReady", message)
             return REQUEUE_S
-        return await self._start(load, kind, resource, manifest.get("spec") or {})
+        return await self._start(load, kind, resource)
 
-    async def _start(
-        self, load: LoadTest, kind: System[Any], system: Resource, spec: dict[str, Any]
-    ) -> float | None:
+    async def _start(self, load: LoadTest, kind: System[Any], system: Resource) -> float | None:
         """Creates the load's ConfigMap and Pod and sets the phase Starting, or reports what prevents that.
 
         For a user's own code, first checks the files and copies the Secrets. Returns the seconds until the
         next pass.
         """
-        seed = int(load.metadata.uid.replace("-", "")[:12] or "1", 16)
         kube, namespace, tls, ca = self._services.kube, load.metadata.namespace, kind.clients.tls(system), ""
         login, secrets = kind.clients.login(system), None
         speaks = kind.clients.speaks(system)
@@ -154,38 +176,65 @@ class LoadTestReconciler:
             phase = "Failed" if SCENARIO in load.metadata.labels else "Waiting"
             await self._write_status(load, phase, False, reason, problem)
             return REQUEUE_S
-        children = build_load_children(
-            load,
-            kind.clients.endpoints(system),
-            seed,
-            self._services.settings.image,
-            speaks=speaks,
-            login=login,
-            profile=kind.clients.load_profile(spec),
-            tls=tls,
-            certificates=ca,
-            secrets=secrets,
-            options=kind.clients.load_options(system),
-            token=self._derive_token(load),
-            pulls=self._services.settings.pull_policies,
-        )
+        progress = build_progress(load)
+        config, pod = self._build_children(load, system, progress, ca, secrets)
         try:
-            for child in children:
-                await kube.apply(child)
+            await kube.apply(config)
+            await keep_pod(self._services, pod, self._hash_settings(load, system))
         except Refused as error:
             await self._write_status(
                 load, "Waiting", False, "ChildRefused", f"the API server refused a child: {error}"
             )
             return REQUEUE_AFTER_REFUSAL_S
-        await self._write_status(
-            load,
-            "Starting",
-            False,
-            "Starting",
-            "the load's pod is starting",
-            pod=get_load_pod_name(load.metadata.name),
-        )
+        if is_standing(load):
+            load.status.restarts = progress.restarts
+        load.status.pod = pod["metadata"]["name"]
+        await self._write_status(load, "Starting", False, "Starting", "the load's pod is starting")
         return REQUEUE_S
+
+    def _build_children(
+        self,
+        load: LoadTest,
+        system: Resource,
+        progress: LoadProgress,
+        certificates: str = "",
+        secrets: SecretCopy | None = None,
+    ) -> list[Object]:
+        """Returns the load's ConfigMap and Pod. Only a user's own code needs `certificates` and `secrets`."""
+        clients = SYSTEMS[system.kind_name].clients
+        settings = self._services.settings
+        manifest = self._services.cache.get(system.kind_name, system.metadata.namespace, system.metadata.name)
+        return build_load_children(
+            load,
+            clients.endpoints(system),
+            int(load.metadata.uid.replace("-", "")[:12] or "1", 16),
+            settings.image,
+            speaks=clients.speaks(system),
+            login=clients.login(system),
+            profile=clients.load_profile((manifest or {}).get("spec") or {}),
+            tls=clients.tls(system),
+            certificates=certificates,
+            secrets=secrets,
+            options=clients.load_options(system),
+            token=self._derive_token(load),
+            pulls=settings.pull_policies,
+            progress=progress,
+        )
+
+    def _hash_settings(self, load: LoadTest, system: Resource) -> str:
+        """Returns a digest of the settings whose change needs a new pod. A pod follows users and rate."""
+        fixed = load.spec.model_dump(mode="json", exclude={"users", "arrival"})
+        login = SYSTEMS[system.kind_name].clients.login(system)
+        return compute_digest(fixed, self._services.settings.image, login)
+
+    def _find_system(self, load: LoadTest) -> Resource | None:
+        """Returns the load's system, or None if it does not exist or is invalid."""
+        reference = load.spec.system
+        manifest = self._services.cache.get(reference.kind, load.metadata.namespace, reference.name)
+        try:
+            return None if manifest is None else SYSTEMS[reference.kind].resource.parse(manifest)
+        except ValidationError:
+            return None  # The system's own status says what is wrong.
 
     async def _reconcile_with_pod(self, key: Key, load: LoadTest, pod: Mapping[str, Any]) -> float | None:
         """Follows the load's existing pod, sends it changes of the spec and members, and writes the status.
@@ -194,34 +243,95 @@ class LoadTestReconciler:
         """
         services = self._services
         address = (pod.get("status") or {}).get("podIP")
-        ended = (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded")
-        if address and not ended and not is_terminating(pod):
+        if address and not has_ended(pod) and not is_terminating(pod):
             services.loads.follow(key.namespace, key.name, address)
         else:
             services.loads.forget(key.namespace, key.name)
         status = services.loads.get_status(key.namespace, key.name)
-        name = pod["metadata"]["name"]
-        if problem := _describe_image_problem(load, pod):
-            await self._write_status(load, "Failed", False, "BadImage", problem, pod=name)
+        load.status.pod = pod["metadata"]["name"]
+        progress = read_progress(pod)
+        if progress is not None and is_standing(load):
+            load.status.restarts = progress.restarts
+        if problem := describe_image_problem(load, pod):
+            await self._write_status(load, "Failed", False, "BadImage", problem)
             return None
-        if ended and load.status.phase != "Finished":
-            await self._write_status(load, "Failed", False, "PodEnded", _describe_pod_end(pod), pod=name)
-            return None
-        if status is None:
-            if load.status.phase != "Finished":
+        if has_ended(pod):
+            return await self._reconcile_ended_pod(load, pod)
+        system = self._find_system(load)
+        if system is not None and can_restart(load) and await self._update_children(key, load, system, pod):
+            await self._write_status(
+                load, "Starting", False, "Restarting", "the load's pod is outdated, and is replaced"
+            )
+            return REQUEUE_S
+        # After a reboot, another load can have the address that this pod's status still shows.
+        if status is None or status.name != key.name:
+            # A restarted operator has no answer yet, and must not forget that the load was stopped.
+            if load.status.phase in (None, "Waiting", "Starting", "Running"):
                 await self._report_start(load, pod)
             return REQUEUE_S
         await self._send_spec_changes(load, status)
-        await self._send_member_addresses(load, status)
-        now = services.clock.monotonic()
+        if system is not None:
+            await self._send_member_addresses(load, system, status)
+        return await self._report_progress(key, load, pod, status, progress or LoadProgress())
+
+    async def _update_children(
+        self, key: Key, load: LoadTest, system: Resource, pod: Mapping[str, Any]
+    ) -> bool:
+        """Applies a standing load's ConfigMap and deletes an outdated pod. Returns whether it deleted one."""
+        # The files of a user's own code are checked and applied only for a new pod.
+        if load.spec.own_code is None:
+            config, _ = self._build_children(load, system, read_progress(pod) or LoadProgress())
+            await self._children.apply(key, load.metadata.uid, [config])
+        return await delete_if_obsolete(self._services, pod, self._hash_settings(load, system))
+
+    async def _reconcile_ended_pod(self, load: LoadTest, pod: Mapping[str, Any]) -> float | None:
+        """Deletes the pod if the load can get another, and otherwise reports the load's end.
+
+        Returns the requeue delay, or None after the end.
+        """
+        ending = describe_pod_end(pod)
+        # Up to 0.5.0 a load also exited by itself at SIGTERM.
+        has_failed = has_exited_by_itself(pod) and read_progress(pod) is not None
+        if has_failed or not can_restart(load):
+            await self._report_end(load, POD_ENDED, ending)
+            return None
+        await self._write_status(load, "Starting", False, "Restarting", f"{ending}, and is started again")
+        await delete_if_obsolete(self._services, pod, "")
+        return REQUEUE_S
+
+    async def _report_end(self, load: LoadTest, reason: str, ending: str) -> None:
+        """Writes the last status of a load that has lost its pod, unless it has finished or failed before."""
+        phase = load.status.phase
+        if phase in ("Finished", "Failed"):
+            return
+        if is_standing(load) and phase == "Finishing":
+            await self._write_status(load, "Finished", False, "Finished", ending)
+        elif is_standing(load) and phase == "Stopped":
+            message = advise_rerun(load, f"the load was stopped, and then {ending}")
+            await self._write_status(load, phase, False, phase, message)
+        else:
+            await self._write_status(load, "Failed", False, reason, advise_rerun(load, ending))
+
+    async def _report_progress(
+        self, key: Key, load: LoadTest, pod: Mapping[str, Any], status: LoadStatus, earlier: LoadProgress
+    ) -> float | None:
+        """Writes the phase and the counters that the load reports, and returns the requeue delay."""
+        now = self._services.clock.monotonic()
         phase = _PHASES[status.phase]
         wait_s = self._counters_written_at.get(key, -MIN_COUNTERS_INTERVAL_S) + MIN_COUNTERS_INTERVAL_S - now
         if phase == load.status.phase and wait_s > 0:
             return wait_s
         self._counters_written_at[key] = now
-        await self._write_status(
-            load, phase, phase == "Running", phase, _describe_load(status), pod=name, counters=status
-        )
+        load.status.started_at = load.status.started_at or find_start_time(status)
+        if is_standing(load):
+            load.status.restarts = earlier.restarts
+        counters = extract_counters(status, earlier)
+        # One poll can time out on a busy machine, but the pod's probe has then failed several times.
+        is_silent = not self._services.loads.is_reachable(key.namespace, key.name) and not is_pod_ready(pod)
+        if phase == "Running" and is_silent:
+            await self._write_status(load, phase, False, "NotAnswering", "the load's pod does not answer")
+        else:
+            await self._write_status(load, phase, phase == "Running", phase, describe_load(status), counters)
         return None if phase in ("Finished", "Failed") else REQUEUE_S
 
     async def _report_start(self, load: LoadTest, pod: Mapping[str, Any]) -> None:
@@ -237,7 +347,7 @@ class LoadTestReconciler:
             )
             # Somebody may still repair it, but a run must not wait for that.
             phase = "Failed" if is_permanent and SCENARIO in load.metadata.labels else phase
-        await self._write_status(load, phase, False, reason, message, pod=pod["metadata"]["name"])
+        await self._write_status(load, phase, False, reason, message)
 
     async def _send_spec_changes(self, load: LoadTest, status: LoadStatus) -> None:
         """Sends changed users or arrival from the spec to a running or stopped load; only logs a failure.
@@ -254,29 +364,26 @@ class LoadTestReconciler:
         except MemberUnreachable as error:
             log.warning("%s; it is tried again", error)
 
-    async def _send_member_addresses(self, load: LoadTest, status: LoadStatus) -> None:
+    async def _send_member_addresses(self, load: LoadTest, system: Resource, status: LoadStatus) -> None:
         """Sends the load the new addresses of members whose pods were deleted, recreated or replaced.
 
         Does nothing once the load has ended, and only logs a failure.
         """
-        namespace, system = load.metadata.namespace, load.spec.system
-        manifest = self._services.cache.get(system.kind, namespace, system.name)
-        if not status.addresses or status.phase in ("finished", "failed") or manifest is None:
+        if not status.addresses or status.phase in ("finished", "failed"):
             return
-        kind = SYSTEMS[system.kind]
+        namespace = load.metadata.namespace
+        hosts = {member.name: member.host for member in SYSTEMS[system.kind_name].clients.endpoints(system)}
+        views = self._services.members.get_views(Key(system.kind_name, namespace, system.metadata.name))
+        current = update_addresses(
+            status.addresses, hosts, views, may_grow=FOLLOW_MEMBERS in load.metadata.annotations
+        )
+        if current == status.addresses:
+            return
         try:
-            hosts = {
-                member.name: member.host for member in kind.clients.endpoints(kind.resource.parse(manifest))
-            }
-            views = self._services.members.get_views(Key(system.kind, namespace, system.name))
-            current = update_addresses(
-                status.addresses, hosts, views, may_grow=FOLLOW_MEMBERS in load.metadata.annotations
+            await self._services.loads.relocate(
+                namespace, load.metadata.name, current, self._derive_token(load)
             )
-            if current != status.addresses:
-                await self._services.loads.relocate(
-                    namespace, load.metadata.name, current, self._derive_token(load)
-                )
-        except (MemberUnreachable, ValidationError) as error:
+        except MemberUnreachable as error:
             log.warning("%s; it is tried again", error)
 
     def _derive_token(self, load: LoadTest) -> str:
@@ -290,13 +397,11 @@ class LoadTestReconciler:
         ready: bool,
         reason: str,
         message: str,
-        *,
-        pod: str | None = None,
-        counters: LoadStatus | None = None,
+        counters: Mapping[str, Any] = _NO_RATES,
     ) -> None:
         """Writes the whole status: the phase, the Ready condition, and the pod with its page's URL.
 
-        Without `counters`, the counts and rates keep their previous values.
+        Without `counters`, the counts keep their previous values, and the rates are cleared.
         """
         metadata = load.metadata
         conditions = set_condition(
@@ -312,14 +417,12 @@ class LoadTestReconciler:
             "observed_generation": metadata.generation,
             "conditions": conditions,
             "phase": phase,
-            "pod": pod or load.status.pod,
+            **counters,
         }
-        if changes["pod"] is not None:
+        if load.status.pod is not None:
             changes["url"] = build_page_url(
-                self._services.settings.locust_url, metadata.namespace, changes["pod"]
+                self._services.settings.locust_url, metadata.namespace, load.status.pod
             )
-        if counters is not None:
-            changes |= _extract_counters(counters)
         status: LoadTestStatus = load.status.model_copy(update=changes)
         await self._services.kube.patch_status(
             "LoadTest", metadata.namespace, metadata.name, status.wire(), uid=metadata.uid
@@ -370,85 +473,3 @@ def update_addresses(
 def build_page_url(locust_url: str, namespace: str, pod: str) -> str | None:
     """Returns the URL of Locust's page through the operator; None if browsers cannot reach that."""
     return f"{locust_url}/{namespace}/{pod}/" if locust_url else None
-
-
-def _extract_counters(status: LoadStatus) -> dict[str, Any]:
-    """Returns the fields of a LoadTest's status that hold the load's counts, rates and latencies."""
-    window = status.window
-    return {
-        "operations": status.ok + status.fail + status.info,
-        "ok": status.ok,
-        "fail": status.fail,
-        "info": status.info,
-        "busy": status.busy,
-        "missed": status.missed,
-        "users": status.users,
-        "offered_per_second": status.offered_per_second,
-        "times": status.times,
-        "ended": status.ended or None,
-        "operations_per_second": round(window.operations_per_second, 1),
-        "p50_ms": None if window.p50_ms is None else round(window.p50_ms, 2),
-        "p99_ms": None if window.p99_ms is None else round(window.p99_ms, 2),
-    }
-
-
-def _describe_load(status: LoadStatus) -> str:
-    """Returns the load's own message, or else its users (actual and requested) and phase.
-
-    Also mentions a rate that falls short, ignored settings and the latest change.
-    """
-    if status.message:
-        return status.message
-    requested_users = status.users if status.told is None else status.told.users
-    if status.times is not None:
-        requested_users = status.users_wanted
-    message = (
-        f"{status.users} users"
-        if status.users == requested_users
-        else f"{status.users} of {requested_users} users"
-    )
-    if status.shaped_by:
-        message = f"{status.users} users, set by {status.shaped_by}"
-    message = f"{message}; {status.phase}"
-    done, due = status.window.operations_per_second, status.offered_per_second
-    if status.phase == "running" and due is not None and done < MIN_COMPLETED_SHARE * due:
-        message = f"{message}, with {done:.0f} of the {due:.0f} operations/s that are due"
-    if status.set_aside:
-        message = f"{message}; {describe_ignored_settings(status.set_aside)}"
-    changes = [change.message for change in status.changes if change.by != "machine"]
-    return f"{message}; {changes[-1]}" if changes else message
-
-
-def _describe_image_problem(load: LoadTest, pod: Mapping[str, Any]) -> str:
-    """Returns why the user's own image cannot run, or "" if it can or the load has none."""
-    user_code, field = load.spec.client or load.spec.locustfile, load.spec.own_field
-    image = user_code and user_code.image
-    if not image:
-        return ""
-    for container in (pod.get("status") or {}).get("containerStatuses") or ():
-        state = container.get("state") or {}
-        state_details = state.get("waiting") or state.get("terminated") or {}
-        detail = (state_details.get("message") or state_details.get("reason") or "")[:MAX_DETAIL_LENGTH]
-        if state_details.get("reason") in (
-            "ErrImagePull",
-            "ImagePullBackOff",
-            "ErrImageNeverPull",
-            "InvalidImageName",
-        ):
-            return (
-                f"the image {image} cannot be pulled: {detail}. If you need only Python packages, write "
-                f"{field}.requirements instead of {field}.image"
-            )
-        if state_details.get("reason") in ("StartError", "ContainerCannotRun", "RunContainerError"):
-            return f"the image {image} cannot run the load: build it FROM the lab's own image ({detail})"
-    return ""
-
-
-def _describe_pod_end(pod: Mapping[str, Any]) -> str:
-    """Returns a sentence with the exit code and last message of the load's process, if they are known."""
-    for container in (pod.get("status") or {}).get("containerStatuses") or ():
-        ended = (container.get("state") or {}).get("terminated") or {}
-        if ended:
-            detail = (ended.get("message") or ended.get("reason") or "")[-MAX_DETAIL_LENGTH:]
-            return f"the load's process ended with exit code {ended.get('exitCode')}: {detail}".rstrip(": \n")
-    return "the load's pod ended"

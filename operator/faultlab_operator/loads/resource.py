@@ -315,7 +315,8 @@ _SHAPE_FITS: Final = (
 
 
 class LoadTestSpec(Model):
-    """What load is wanted. Users and arrival are followed while it runs; the rest is fixed once it begins."""
+    """What load is wanted. Users and arrival are followed while it runs. Other changes restart a standing
+    load, and are refused for one that records a history."""
 
     system: SystemReference
     locustfile: Locustfile | None = Field(
@@ -399,7 +400,11 @@ class LoadTestSpec(Model):
         description="After the load, wait this long and then read every key at every member. A Scenario "
         "that checks eventual consistency defaults to 2s.",
     )
-    record: bool = Field(default=True, description="Keep every operation in the history that is checked.")
+    record: bool = Field(
+        default=True,
+        description="Keep every operation in the history that is checked. Such a load runs once. "
+        "With false, a LoadTest is a standing load, which gets a new pod when it loses one.",
+    )
     seed: int | None = Field(
         default=None, ge=0, le=2**53 - 1, description="Seeds keys, values and the order of operations."
     )
@@ -490,6 +495,10 @@ class LoadTestStatus(Status):
     p99_ms: float | None = Field(
         default=None, ge=0, description="The 99th percentile of the latency in the last second, in ms."
     )
+    started_at: Text | None = Field(default=None, description="When the first operation completed.")
+    restarts: int | None = Field(
+        default=None, ge=0, description="For a standing load: how often its pod was replaced."
+    )
     url: Text | None = Field(default=None, description="The URL of Locust's page.")
     pod: str | None = Field(default=None, max_length=63, description="The name of the load's pod.")
 
@@ -502,12 +511,14 @@ _IS_OVER: Final = (
 
 def _freeze_after_start(field: str, *, optional: bool = False) -> Rule:
     """Returns the rule that a spec field cannot change once the load has begun, since the history relies on
-    it.
+    it. A standing load is restarted instead, unless the field says what kind of load it is.
     """
     same = f"self.spec.{field} == oldSelf.spec.{field}"
     if optional:
         both = f"has(self.spec.{field}) == has(oldSelf.spec.{field})"
         same = f"({both} && (!has(self.spec.{field}) || {same}))"
+    if field not in ("system", "record"):
+        same = f"has(oldSelf.status.restarts) || {same}"
     return Rule(
         f"!({_HAS_BEGUN}) || {same}",
         f"spec.{field} is fixed once the load has begun: write it as it was, or delete the LoadTest and "
@@ -527,6 +538,7 @@ class LoadTest(Resource):
         Column("Users", ".status.users", "integer", "Clients that are active now.", wide=True),
         Column("Ops", ".status.operations", "integer", "Operations completed."),
         Column("Rate", ".status.operationsPerSecond", "number", "Operations per second just now."),
+        Column("Restarts", ".status.restarts", "integer", "Pods that were replaced.", wide=True),
         Column("URL", ".status.url", description="Locust's own page."),
         Column("System", ".spec.system.name", wide=True),
         AGE,
@@ -538,7 +550,7 @@ class LoadTest(Resource):
         ),
         Rule(
             f"!({_IS_OVER}) || self.spec == oldSelf.spec",
-            "this load is over, and a load runs once: delete the LoadTest and apply it again",
+            "this load is over, and does not start again: delete the LoadTest and apply it again",
             transition=True,
         ),
         _freeze_after_start("system"),

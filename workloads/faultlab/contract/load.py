@@ -18,6 +18,7 @@ Beside Locust's own routes on LOCUST_PORT, a load pod serves:
 - `POST /faultlab/lab`, `GET /faultlab/timeline`: what the Faults tab of the page shows (`load_timeline`).
 """
 
+from datetime import datetime
 from typing import Final, Literal
 
 import msgspec
@@ -29,6 +30,8 @@ from faultlab.percentiles import percentile
 TOKEN_DIGEST: Final = "FAULTLAB_LOAD_TOKEN_SHA256"
 """The environment variable with the digest of the token that allows changing a load's addresses. Clients send
 their login to those addresses, so reaching the load's port or reading its pod must not be enough."""
+PROGRESS: Final = "FAULTLAB_LOAD_PROGRESS"
+"""The environment variable with a `LoadProgress` as JSON. The operator sets it in each load's pod."""
 FOLLOW_MEMBERS = "faultlab.dev/follow-members"
 """The annotation of a LoadTest that sets `LoadConfig.follows_members`."""
 
@@ -309,6 +312,23 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     def longest_operation_s(self) -> float:
         """How long one operation can take: a session, a connection and an answer, and then the retries."""
         return 4 * self.operation_timeout_ms / 1000 + self.retries * self.retry_limit_ms / 1000
+
+
+class LoadProgress(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """What the earlier pods of a standing load have done. Its shape and stop conditions continue from here.
+
+    The counts of a `LoadStatus` do not include these.
+    """
+
+    restarts: int = 0
+    """The number of earlier pods."""
+    started_at: datetime | None = None
+    """When the load's first operation completed."""
+    ok: int = 0
+    fail: int = 0
+    info: int = 0
+    busy: int = 0
+    missed: int = 0
 
 
 class LoadOffer(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

@@ -2,6 +2,8 @@
 
 import hashlib
 import os
+import signal
+import sys
 from itertools import chain
 from typing import Any
 
@@ -10,7 +12,7 @@ import msgspec
 from flask import Flask, Response, request
 from locust.env import Environment
 
-from faultlab.contract.load import TOKEN_DIGEST, LoadOffer
+from faultlab.contract.load import PROGRESS, TOKEN_DIGEST, LoadOffer
 from faultlab.contract.spreadsheets import neutralize_formulas
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.faults_tab import FaultsTab
@@ -23,12 +25,32 @@ def _has_token() -> bool:
     return hashlib.sha256(token.encode()).hexdigest() == os.environ.get(TOKEN_DIGEST)
 
 
+def _report_termination(app: Flask, environment: Environment) -> None:
+    """Lets the operator tell a load that was terminated from one that has ended or failed by itself.
+
+    With a page, Locust quits only at a signal. It then stops its users as it does for any other reason, and
+    exits with 0 or 1. Instead, the load no longer answers, and exits with the code of SIGTERM.
+    """
+    is_quitting = False
+
+    def on_quitting(**_: Any) -> None:
+        nonlocal is_quitting
+        is_quitting = True
+        # Added only now, so that it runs after all listeners of the user's file.
+        environment.events.quit.add_listener(lambda **_: sys.exit(128 + signal.SIGTERM))
+
+    environment.events.quitting.add_listener(on_quitting)
+    app.before_request(lambda: Response("the load is terminating\n", status=503) if is_quitting else None)
+
+
 def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
     """Adds the Faults tab and the lab's routes to Locust's page. Does nothing in a process without a page."""
     if environment.web_ui is None:
         return
     FaultsTab(coordinator, environment.web_ui)
     app: Flask = environment.web_ui.app
+    if PROGRESS in os.environ:
+        _report_termination(app, environment)
     environment.events.test_stopping.add_listener(lambda **_: coordinator.on_stopping())
     environment.events.reset_stats.add_listener(lambda **_: coordinator.on_statistics_reset())
 

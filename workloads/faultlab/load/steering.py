@@ -1,11 +1,13 @@
 """Applies a load's shape, and ends the load when a stop condition is met."""
 
+import os
 import time
 from typing import Final, Protocol
 
 import gevent
+import msgspec
 
-from faultlab.contract.load import LoadConfig, LoadPhase
+from faultlab.contract.load import PROGRESS, LoadConfig, LoadPhase, LoadProgress
 from faultlab.load.plan import describe_met_stop_condition, multiplier_at
 from faultlab.load.recorder import merge_paces
 from faultlab.load.reports import WorkerReport
@@ -38,6 +40,7 @@ class Steering:
     def __init__(self, load: SteerableLoad, config: LoadConfig) -> None:
         self._load = load
         self._config = config
+        self._earlier = msgspec.json.decode(os.environ.get(PROGRESS, "{}"), type=LoadProgress)
 
     def run(self) -> None:
         """Applies the shape until the load ends, and ends the load when a stop condition is met.
@@ -55,6 +58,7 @@ class Steering:
                 continue
             at_ms = (time.monotonic_ns() - begun_ns) / 1e6
             done = sum(sum(report.totals.values()) for report in reports)
+            done += self._earlier.ok + self._earlier.fail + self._earlier.info
             reason = describe_met_stop_condition(
                 config.stop, at_ms, done, merge_paces([report.pace for report in reports])
             )
@@ -69,5 +73,9 @@ class Steering:
         """Returns the time from which the shape and the stop conditions count; None before that."""
         if self._config.held_back:
             return self._load.begun_ns
+        if self._earlier.started_at is not None:
+            # An earlier pod had another monotonic clock, if it ran on another node or before a reboot.
+            elapsed_s = time.time() - self._earlier.started_at.timestamp()
+            return time.monotonic_ns() - round(elapsed_s * 1e9)
         firsts = [report.first_completion_ns for report in reports]
         return min((first for first in firsts if first is not None), default=None)

@@ -35,8 +35,10 @@ spec:
           metadata:
             type: object
           spec:
-            description: What load is wanted. Users and arrival are followed while it runs; the rest is
-              fixed once it begins.
+            description: 'What load is wanted. Users and arrival are followed while it runs. Other changes
+              restart a standing
+
+              load, and are refused for one that records a history.'
             properties:
               system:
                 description: A system in the same namespace.
@@ -956,7 +958,8 @@ spec:
                   Scenario that checks eventual consistency defaults to 2s.
               record:
                 default: true
-                description: Keep every operation in the history that is checked.
+                description: Keep every operation in the history that is checked. Such a load runs once.
+                  With false, a LoadTest is a standing load, which gets a new pod when it loses one.
                 type: boolean
               seed:
                 maximum: 9007199254740991
@@ -1167,6 +1170,15 @@ spec:
                 minimum: 0
                 type: number
                 description: The 99th percentile of the latency in the last second, in ms.
+              startedAt:
+                maxLength: 1024
+                type: string
+                description: When the first operation completed.
+              restarts:
+                minimum: 0
+                type: integer
+                description: 'For a standing load: how often its pod was replaced.'
+                format: int64
               url:
                 maxLength: 1024
                 type: string
@@ -1184,86 +1196,103 @@ spec:
             52 characters'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod) && has(oldSelf.status.phase) && oldSelf.status.phase
             in [''Finished'', ''Failed'']) || self.spec == oldSelf.spec'
-          message: 'this load is over, and a load runs once: delete the LoadTest and apply it again'
+          message: 'this load is over, and does not start again: delete the LoadTest and apply it again'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.system == oldSelf.spec.system'
           message: 'spec.system is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.locustfile) == has(oldSelf.spec.locustfile)
-            && (!has(self.spec.locustfile) || self.spec.locustfile == oldSelf.spec.locustfile))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.locustfile) == has(oldSelf.spec.locustfile) && (!has(self.spec.locustfile)
+            || self.spec.locustfile == oldSelf.spec.locustfile))'
           message: 'spec.locustfile is fixed once the load has begun: write it as it was, or delete the
             LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.client) == has(oldSelf.spec.client)
-            && (!has(self.spec.client) || self.spec.client == oldSelf.spec.client))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.client) == has(oldSelf.spec.client) && (!has(self.spec.client) || self.spec.client
+            == oldSelf.spec.client))'
           message: 'spec.client is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.workload) == has(oldSelf.spec.workload)
-            && (!has(self.spec.workload) || self.spec.workload == oldSelf.spec.workload))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.workload) == has(oldSelf.spec.workload) && (!has(self.spec.workload) || self.spec.workload
+            == oldSelf.spec.workload))'
           message: 'spec.workload is fixed once the load has begun: write it as it was, or delete the
             LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.workers == oldSelf.spec.workers'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            self.spec.workers == oldSelf.spec.workers'
           message: 'spec.workers is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.mix == oldSelf.spec.mix'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            self.spec.mix == oldSelf.spec.mix'
           message: 'spec.mix is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.keys == oldSelf.spec.keys'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            self.spec.keys == oldSelf.spec.keys'
           message: 'spec.keys is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.transactions) ==
-            has(oldSelf.spec.transactions) && (!has(self.spec.transactions) || self.spec.transactions
-            == oldSelf.spec.transactions))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.transactions) == has(oldSelf.spec.transactions) && (!has(self.spec.transactions)
+            || self.spec.transactions == oldSelf.spec.transactions))'
           message: 'spec.transactions is fixed once the load has begun: write it as it was, or delete
             the LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.roam == oldSelf.spec.roam'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            self.spec.roam == oldSelf.spec.roam'
           message: 'spec.roam is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.fixedMap) == has(oldSelf.spec.fixedMap)
-            && (!has(self.spec.fixedMap) || self.spec.fixedMap == oldSelf.spec.fixedMap))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.fixedMap) == has(oldSelf.spec.fixedMap) && (!has(self.spec.fixedMap) || self.spec.fixedMap
+            == oldSelf.spec.fixedMap))'
           message: 'spec.fixedMap is fixed once the load has begun: write it as it was, or delete the
             LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.convergeFor) == has(oldSelf.spec.convergeFor)
-            && (!has(self.spec.convergeFor) || self.spec.convergeFor == oldSelf.spec.convergeFor))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.convergeFor) == has(oldSelf.spec.convergeFor) && (!has(self.spec.convergeFor)
+            || self.spec.convergeFor == oldSelf.spec.convergeFor))'
           message: 'spec.convergeFor is fixed once the load has begun: write it as it was, or delete the
             LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.operationTimeout == oldSelf.spec.operationTimeout'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            self.spec.operationTimeout == oldSelf.spec.operationTimeout'
           message: 'spec.operationTimeout is fixed once the load has begun: write it as it was, or delete
             the LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.reconnectEvery) ==
-            has(oldSelf.spec.reconnectEvery) && (!has(self.spec.reconnectEvery) || self.spec.reconnectEvery
-            == oldSelf.spec.reconnectEvery))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.reconnectEvery) == has(oldSelf.spec.reconnectEvery) && (!has(self.spec.reconnectEvery)
+            || self.spec.reconnectEvery == oldSelf.spec.reconnectEvery))'
           message: 'spec.reconnectEvery is fixed once the load has begun: write it as it was, or delete
             the LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.connectionProbe)
-            == has(oldSelf.spec.connectionProbe) && (!has(self.spec.connectionProbe) || self.spec.connectionProbe
-            == oldSelf.spec.connectionProbe))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.connectionProbe) == has(oldSelf.spec.connectionProbe) && (!has(self.spec.connectionProbe)
+            || self.spec.connectionProbe == oldSelf.spec.connectionProbe))'
           message: 'spec.connectionProbe is fixed once the load has begun: write it as it was, or delete
             the LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.retries == oldSelf.spec.retries'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            self.spec.retries == oldSelf.spec.retries'
           message: 'spec.retries is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.sessions == oldSelf.spec.sessions'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            self.spec.sessions == oldSelf.spec.sessions'
           message: 'spec.sessions is fixed once the load has begun: write it as it was, or delete the
             LoadTest and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.clientAuth) == has(oldSelf.spec.clientAuth)
-            && (!has(self.spec.clientAuth) || self.spec.clientAuth == oldSelf.spec.clientAuth))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.clientAuth) == has(oldSelf.spec.clientAuth) && (!has(self.spec.clientAuth)
+            || self.spec.clientAuth == oldSelf.spec.clientAuth))'
           message: 'spec.clientAuth is fixed once the load has begun: write it as it was, or delete the
             LoadTest and apply it again; users and arrival can be changed while it runs'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.record == oldSelf.spec.record'
           message: 'spec.record is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.reads == oldSelf.spec.reads'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            self.spec.reads == oldSelf.spec.reads'
           message: 'spec.reads is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.seed) == has(oldSelf.spec.seed)
-            && (!has(self.spec.seed) || self.spec.seed == oldSelf.spec.seed))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.seed) == has(oldSelf.spec.seed) && (!has(self.spec.seed) || self.spec.seed
+            == oldSelf.spec.seed))'
           message: 'spec.seed is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.shape) == has(oldSelf.spec.shape)
-            && (!has(self.spec.shape) || self.spec.shape == oldSelf.spec.shape))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.shape) == has(oldSelf.spec.shape) && (!has(self.spec.shape) || self.spec.shape
+            == oldSelf.spec.shape))'
           message: 'spec.shape is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
-        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.stop) == has(oldSelf.spec.stop)
-            && (!has(self.spec.stop) || self.spec.stop == oldSelf.spec.stop))'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.stop) == has(oldSelf.spec.stop) && (!has(self.spec.stop) || self.spec.stop
+            == oldSelf.spec.stop))'
           message: 'spec.stop is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
     subresources:
@@ -1285,6 +1314,11 @@ spec:
       type: number
       jsonPath: .status.operationsPerSecond
       description: Operations per second just now.
+    - name: Restarts
+      type: integer
+      jsonPath: .status.restarts
+      description: Pods that were replaced.
+      priority: 1
     - name: URL
       type: string
       jsonPath: .status.url

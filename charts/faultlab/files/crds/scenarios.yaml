@@ -1089,7 +1089,9 @@ spec:
                       A Scenario that checks eventual consistency defaults to 2s.
                   record:
                     default: true
-                    description: Keep every operation in the history that is checked.
+                    description: Keep every operation in the history that is checked. Such a load runs
+                      once. With false, a LoadTest is a standing load, which gets a new pod when it loses
+                      one.
                     type: boolean
                   seed:
                     maximum: 9007199254740991

@@ -1,109 +1,19 @@
 """A LoadTest from waiting for its system to its end."""
 
-from collections.abc import AsyncIterator
 from typing import Any
 
 import msgspec
 import pytest
-from aiohttp import web
 
 from faultlab.contract.labels import SCENARIO
-from faultlab.contract.load import Arrival, LoadChange, LoadConfig, LoadOffer, LoadStatus, LoadWindow
+from faultlab.contract.load import Arrival, LoadChange, LoadConfig, LoadOffer
 
-from tests.support.free_ports import free_port
 from tests.support.polling import until
 from tests.support.sentences import assert_mentions
-from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
+from tests.unit.operator.lab import NAMESPACE, Lab
+from tests.unit.operator.loads.fake_load import SPEC, FakeLoad, phase, started
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]
-
-LOAD_ADDRESS = "127.77.1.1"
-SPEC = {"system": {"kind": "RaftCluster", "name": "demo"}}
-
-
-class FakeLoad:
-    """The lab's routes of a load pod."""
-
-    def __init__(self) -> None:
-        self.phase = "running"
-        self.ok = 0
-        self.finished = 0
-        self.offer = LoadOffer(20, Arrival())
-        self.changes: tuple[LoadChange, ...] = ()
-        self.due: float | None = None
-        self.users = 20
-        self.plan: dict[str, Any] = {}
-        self.port = free_port()
-        self._runner: web.AppRunner | None = None
-
-    async def start(self) -> None:
-        app = web.Application()
-        app.add_routes(
-            [
-                web.get("/faultlab/status", self._status),
-                web.post("/faultlab/finish", self._finish),
-                web.post("/faultlab/offer", self._offer),
-                web.get("/faultlab/history", self._history),
-            ]
-        )
-        self._runner = web.AppRunner(app, shutdown_timeout=0.1)
-        await self._runner.setup()
-        await web.TCPSite(self._runner, LOAD_ADDRESS, self.port).start()
-
-    async def stop(self) -> None:
-        if self._runner is not None:
-            await self._runner.cleanup()
-            self._runner = None
-
-    async def _status(self, _request: web.Request) -> web.Response:
-        window = LoadWindow(400.04, 200.0, 400, 0, 0, 1.234, 9.876)
-        status = LoadStatus(
-            "demo", self.phase, self.ok, 2, 3, 0, self.users, window, 0, "2026-01-01T00:00:00Z", 0,  # type: ignore[arg-type]
-            told=self.offer, changes=self.changes, offered_per_second=self.due, **self.plan,
-        )  # fmt: skip
-        return web.Response(body=msgspec.json.encode(status))
-
-    async def _offer(self, request: web.Request) -> web.Response:
-        self.offer = msgspec.json.decode(await request.read(), type=LoadOffer)
-        return web.Response(status=202)
-
-    async def _finish(self, _request: web.Request) -> web.Response:
-        self.finished += 1
-        self.phase = "finished"
-        return web.Response(status=202)
-
-    async def _history(self, _request: web.Request) -> web.Response:
-        return web.Response(body=b'{"a": 1}\n')
-
-
-@pytest.fixture
-async def load() -> AsyncIterator[FakeLoad]:
-    made = FakeLoad()
-    await made.start()
-    yield made
-    await made.stop()
-
-
-@pytest.fixture
-async def lab(members: list[Any], load: FakeLoad) -> AsyncIterator[Lab]:
-    for member in members:
-        member.leader = "demo-0"
-    members[0].role = "leader"
-    async with running_lab(members, load.port) as made:
-        yield made
-
-
-def phase(lab: Lab) -> str | None:
-    return ((lab.get("LoadTest", "demo") or {}).get("status") or {}).get("phase")
-
-
-async def started(lab: Lab) -> None:
-    """Creates a load, and the objects that say that its pod runs."""
-    lab.apply("RaftCluster", "demo", {})
-    lab.apply("LoadTest", "demo", SPEC)
-    await until(lambda: lab.get("Pod", "demo-load"))
-    lab.set_pod_status("demo-load", {"phase": "Running", "podIP": LOAD_ADDRESS})
-    await until(lambda: phase(lab) == "Running")
 
 
 async def test_a_load_waits_for_its_system_and_says_which(lab: Lab) -> None:
@@ -214,7 +124,7 @@ async def test_a_load_pod_that_was_deleted_is_not_started_again(lab: Lab) -> Non
     await until(lambda: phase(lab) == "Failed")
     condition = lab.condition("LoadTest", "demo", "Ready")
     assert condition["reason"] == "PodGone"
-    assert_mentions(condition["message"], "delete", "LoadTest", "apply")
+    assert_mentions(condition["message"], "runs once", "kubectl replace --force")
     assert lab.get("Pod", "demo-load") is None
 
 

@@ -11,6 +11,7 @@ import urllib.request
 from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,7 @@ import psutil
 import pytest
 
 from faultlab.checker import check
-from faultlab.contract.load import TOKEN_DIGEST
+from faultlab.contract.load import PROGRESS, TOKEN_DIGEST
 from faultlab.history.reading import read_events
 
 from tests.support.concurrently import concurrently
@@ -272,6 +273,35 @@ def test_users_follow_a_shape_that_waits_for_the_lab(tmp_path: Path, unused_tcp_
 
 
 @needs_linux
+@pytest.mark.parametrize("stop", [{"operations": 1_000_020}, {"afterMs": 3_601_000}])
+def test_a_stop_condition_counts_what_earlier_pods_did(
+    tmp_path: Path, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch, stop: dict[str, int]
+) -> None:
+    started_at = datetime.now(UTC) - timedelta(hours=1)
+    monkeypatch.setenv(PROGRESS, json.dumps({"ok": 1_000_000, "startedAt": started_at.isoformat()}))
+    with (
+        serving(_slow_store()) as member,
+        running(_config(tmp_path, [member], stop=stop), unused_tcp_port) as base,
+    ):
+        assert _wait_for(base, "finished")["ended"]
+
+
+@needs_linux
+@pytest.mark.parametrize("workers", [1, 2])
+def test_a_terminated_pod_exits_with_the_code_of_the_signal(
+    tmp_path: Path, unused_tcp_port: int, workers: int
+) -> None:
+    with serving(_slow_store()) as member, (tmp_path / "load.log").open("wb") as log:
+        config = _config(tmp_path, [member], workers=workers)
+        arguments = ["--config", str(config), "--listen", "127.0.0.1", "--port", str(unused_tcp_port)]
+        process = LOAD.start(arguments, log, log, env=os.environ | {PROGRESS: "{}"})
+        try:
+            _wait_for(f"http://127.0.0.1:{unused_tcp_port}", "running")
+        finally:
+            process.terminate()
+        assert process.wait(TIMEOUT_S) == 128 + signal.SIGTERM
+
+
 def test_headless_runs_for_its_time_and_ends_by_itself(tmp_path: Path) -> None:
     with serving(_slow_store()) as member:
         config = _config(tmp_path, [member])

@@ -153,6 +153,8 @@ spec:
       valueFrom:
         fieldRef:
           fieldPath: metadata.name
+    - name: FAULTLAB_LOAD_PROGRESS
+      value: '{}'
     ports:
     - name: web
       containerPort: 8089

@@ -1,0 +1,78 @@
+"""Decides whether a load gets another pod, and carries its progress from one pod to the next. Pure.
+
+A standing load records no history and belongs to no Scenario. All that outlives its pod is in the LoadTest's
+status. A new pod gets a copy of that, so the totals follow from the pod alone, in any operator process.
+"""
+
+from datetime import datetime
+from typing import Final
+
+import msgspec
+
+from faultlab.contract.labels import SCENARIO
+from faultlab.contract.load import PROGRESS, LoadProgress
+from faultlab_operator.common.times import parse_time
+from faultlab_operator.core.cache import Object
+from faultlab_operator.loads.resource import LoadTest
+from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
+
+POD_GONE: Final = "PodGone"
+POD_ENDED: Final = "PodEnded"
+
+
+def is_standing(load: LoadTest) -> bool:
+    """Returns whether the load records no history and belongs to no Scenario."""
+    return not load.spec.record and SCENARIO not in load.metadata.labels
+
+
+def can_restart(load: LoadTest) -> bool:
+    """Returns whether the load may get another pod: it is standing, and has not stopped or failed."""
+    status = load.status
+    if not is_standing(load) or status.phase in ("Stopped", "Finishing", "Finished"):
+        return False
+    if status.restarts is not None:
+        return status.phase != "Failed"
+    # Up to 0.5.0 every load ended with its pod. Its owner may not expect new requests to a real system.
+    if load.spec.system.kind == EXTERNAL_SYSTEM_KIND:
+        return False
+    has_lost_pod = any(condition.reason in (POD_GONE, POD_ENDED) for condition in status.conditions)
+    return status.phase != "Failed" or has_lost_pod
+
+
+def describe_passed_limit(load: LoadTest, now: datetime) -> str | None:
+    """Describes the limit of time or operations that the load has reached, or returns None."""
+    stop = load.spec.stop
+    status = load.status
+    if stop is None:
+        return None
+    if stop.operations is not None and (status.operations or 0) >= stop.operations:
+        return f"after {status.operations} operations"
+    if stop.after is not None and status.started_at is not None:
+        elapsed_s = (now - parse_time(status.started_at)).total_seconds()
+        if elapsed_s * 1000 >= stop.after.ms:
+            return f"after {stop.after.ms / 1000:g} s"
+    return None
+
+
+def build_progress(load: LoadTest) -> LoadProgress:
+    """Returns what the load's earlier pods have done, for its next pod."""
+    status = load.status
+    if status.pod is None:
+        return LoadProgress()
+    return LoadProgress(
+        restarts=(status.restarts or 0) + 1,
+        started_at=None if status.started_at is None else parse_time(status.started_at),
+        ok=status.ok or 0,
+        fail=status.fail or 0,
+        info=status.info or 0,
+        busy=status.busy or 0,
+        missed=status.missed or 0,
+    )
+
+
+def read_progress(pod: Object) -> LoadProgress | None:
+    """Returns the progress with which the pod was created; None for a pod of 0.5.0 or earlier."""
+    for variable in pod["spec"]["containers"][0].get("env") or ():
+        if variable["name"] == PROGRESS:
+            return msgspec.json.decode(variable["value"], type=LoadProgress)
+    return None

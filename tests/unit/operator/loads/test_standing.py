@@ -1,0 +1,199 @@
+"""A standing load outlives its pods, unless it was stopped or has failed by itself."""
+
+import asyncio
+from typing import Any
+
+import pytest
+
+from faultlab.contract.labels import SCENARIO
+from faultlab_embedded.store.errors import Invalid
+from faultlab_operator.loads.pod import build_load_config
+from faultlab_operator.loads.resource import LoadTest
+from faultlab_operator.loads.standing import can_restart, read_progress
+
+from tests.support.polling import until
+from tests.support.sentences import assert_mentions
+from tests.unit.operator.lab import NAMESPACE, Lab
+from tests.unit.operator.loads.fake_load import LOAD_ADDRESS, SPEC, FakeLoad, phase, started
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]
+
+STANDING = {**SPEC, "record": False}
+LOG = "[12:00:00] locust.main: Starting Locust\n[12:00:01] locust.runners: Ramping to 20 users"
+
+
+def get_status(lab: Lab) -> dict[str, Any]:
+    return lab.get("LoadTest", "demo")["status"]
+
+
+def get_pod_uid(lab: Lab) -> str | None:
+    pod = lab.get("Pod", "demo-load")
+    return pod and pod["metadata"]["uid"]
+
+
+def end_pod(lab: Lab, exit_code: int, log: str = LOG, **status: str) -> None:
+    container = {"name": "load", "state": {"terminated": {"exitCode": exit_code, "message": log}}}
+    lab.set_pod_status("demo-load", {"phase": "Failed", "containerStatuses": [container], **status})
+
+
+def delete_pod(lab: Lab) -> None:
+    lab.registry.delete("pods", NAMESPACE, "demo-load", grace_seconds=0)
+
+
+async def wait_for_successor(lab: Lab, uid: str | None) -> None:
+    await until(lambda: get_pod_uid(lab) not in (None, uid), within_s=15)
+
+
+async def assert_no_successor(lab: Lab, uid: str | None) -> None:
+    await asyncio.sleep(8)  # In virtual time, and longer than an ended pod is kept.
+    assert get_pod_uid(lab) in (None, uid)
+
+
+LOSSES = {
+    "kill": lambda lab: end_pod(lab, 137),
+    "termination": lambda lab: end_pod(lab, 143),
+    "reboot": lambda lab: end_pod(lab, 255),
+    "eviction": lambda lab: end_pod(lab, 0, reason="Evicted"),
+    "deletion": delete_pod,
+}
+
+
+@pytest.mark.parametrize("loss", LOSSES)
+async def test_it_comes_back_and_goes_on_counting(lab: Lab, load: FakeLoad, loss: str) -> None:
+    load.ok = 100
+    load.plan = {"running_since_monotonic_ns": 0}
+    await started(lab, STANDING)
+    uid = get_pod_uid(lab)
+    LOSSES[loss](lab)
+    await wait_for_successor(lab, uid)
+    assert get_status(lab)["ok"] == 100
+    assert read_progress(lab.get("Pod", "demo-load")).started_at.year == 2026
+
+    load.ok = 7
+    lab.set_pod_status("demo-load", {"phase": "Running", "podIP": LOAD_ADDRESS})
+    await until(lambda: phase(lab) == "Running")
+    status = get_status(lab)
+    assert (status["ok"], status["operations"], status["restarts"]) == (107, 117, 1)
+
+
+async def test_its_own_error_is_final(lab: Lab) -> None:
+    await started(lab, STANDING)
+    uid = get_pod_uid(lab)
+    end_pod(lab, 1, f"{LOG}\nKeyError: 'shop'\n")
+    await until(lambda: phase(lab) == "Failed")
+    message = lab.condition("LoadTest", "demo", "Ready")["message"]
+    assert "KeyError: 'shop'" in message
+    assert "Locust" not in message
+    delete_pod(lab)
+    await assert_no_successor(lab, uid)
+    assert phase(lab) == "Failed"
+
+
+@pytest.mark.parametrize(("reported", "final"), [("stopped", "Stopped"), ("finishing", "Finished")])
+@pytest.mark.parametrize("loss", ["kill", "deletion"])
+async def test_a_stop_is_final(lab: Lab, load: FakeLoad, reported: str, final: str, loss: str) -> None:
+    await started(lab, STANDING)
+    load.phase = reported
+    await until(lambda: phase(lab) == reported.title())
+    await load.stop()
+    lab.services.loads.forget(NAMESPACE, "demo")  # As a restarted operator, which has no answer yet.
+    await asyncio.sleep(2)
+    uid = get_pod_uid(lab)
+    LOSSES[loss](lab)
+    await assert_no_successor(lab, uid)
+    assert phase(lab) == final
+
+
+@pytest.mark.parametrize("stop", [{"operations": 100}, {"after": "1h"}])
+async def test_a_limit_that_has_passed_starts_no_pod(lab: Lab, load: FakeLoad, stop: dict[str, Any]) -> None:
+    load.ok = 100
+    load.plan = {"running_since_monotonic_ns": 0}  # In 2026.
+    await started(lab, {**STANDING, "stop": stop})
+    delete_pod(lab)
+    await until(lambda: phase(lab) == "Finished")
+    assert get_status(lab)["ended"]
+    assert get_pod_uid(lab) is None
+
+
+async def test_only_an_edit_that_the_pod_cannot_follow_replaces_it(lab: Lab, load: FakeLoad) -> None:
+    await started(lab, STANDING)
+    uid = get_pod_uid(lab)
+    lab.apply("LoadTest", "demo", {**STANDING, "users": 4})
+    await until(lambda: load.offer.users == 4)
+    assert get_pod_uid(lab) == uid
+    lab.apply("LoadTest", "demo", {**STANDING, "keys": {"count": 9}})
+    await wait_for_successor(lab, uid)
+    assert '"count": 9' in lab.get("ConfigMap", "demo-load-config")["data"]["config.json"]
+    with pytest.raises(Invalid, match=r"spec\.record"):
+        lab.apply("LoadTest", "demo", {**STANDING, "record": True})
+
+
+async def test_it_moves_to_a_rebuilt_image(lab: Lab) -> None:
+    await started(lab, STANDING)
+    uid = get_pod_uid(lab)
+    object.__setattr__(lab.services.settings, "image_id", "sha256:new")
+    await wait_for_successor(lab, uid)
+
+
+async def test_a_load_with_a_history_runs_once_and_says_what_to_type(lab: Lab) -> None:
+    await started(lab)
+    uid = get_pod_uid(lab)
+    end_pod(lab, 137)
+    await assert_no_successor(lab, uid)
+    message = lab.condition("LoadTest", "demo", "Ready")["message"]
+    assert phase(lab) == "Failed"
+    assert_mentions(message, "137", "get loadtest demo", "kubectl replace --force")
+    assert "Locust" not in message
+
+
+async def test_a_load_that_does_not_answer_is_not_ready(lab: Lab, load: FakeLoad) -> None:
+    await started(lab, STANDING)
+    await load.stop()
+    await until(lambda: lab.condition("LoadTest", "demo", "Ready")["status"] == "False")
+    assert "operationsPerSecond" not in get_status(lab)
+
+
+def parse_load(
+    kind: str, status: dict[str, Any], labels: dict[str, str] | None = None, **spec: Any
+) -> LoadTest:
+    metadata = {"name": "demo", "uid": "8f1bf8b9-0000", "labels": labels or {}}
+    spec |= {"system": {"kind": kind, "name": "demo"}, "record": False}
+    return LoadTest.parse({"metadata": metadata, "spec": spec, "status": status})
+
+
+def fail(reason: str) -> dict[str, Any]:
+    condition = {"type": "Ready", "status": "False", "reason": reason, "message": ""}
+    return {"phase": "Failed", "conditions": [condition | {"lastTransitionTime": "2026-01-01T00:00:00Z"}]}
+
+
+@pytest.mark.parametrize(
+    ("kind", "status", "expected"),
+    [
+        ("RaftCluster", {"phase": "Running"}, True),
+        ("RaftCluster", fail("PodGone"), True),
+        ("RaftCluster", fail("PodEnded"), True),
+        ("RaftCluster", fail("Failed"), False),
+        ("RaftCluster", {"phase": "Finished"}, False),
+        ("ExistingSystem", {"phase": "Running"}, False),
+        ("ExistingSystem", fail("PodGone"), False),
+        ("ExistingSystem", {"phase": "Running", "restarts": 0}, True),
+    ],
+)
+def test_a_load_that_ended_under_0_5_0_returns_only_to_the_labs_own_systems(
+    kind: str, status: dict[str, Any], expected: bool
+) -> None:
+    assert can_restart(parse_load(kind, status)) is expected
+
+
+def test_a_scenarios_load_is_never_standing() -> None:
+    assert not can_restart(parse_load("RaftCluster", {"phase": "Running"}, {SCENARIO: "run"}))
+
+
+def test_a_new_pod_repeats_no_order_and_a_plain_load_keeps_a_readable_key() -> None:
+    def list_prefixes(load: LoadTest) -> list[str]:
+        return [build_load_config(load, (), 1, restarts=restarts).key_prefix for restarts in (0, 1)]
+
+    orders = parse_load("OrderProcessing", {}, mix={"order": 1, "write": 0})
+    assert list_prefixes(orders) == ["8f1bf8b9-", "8f1bf8b9r1-"]
+    assert list_prefixes(parse_load("ExistingSystem", {})) == ["8f1bf8b9-", "8f1bf8b9r1-"]
+    assert list_prefixes(parse_load("ShardedStore", {})) == ["demo-", "demo-"]
