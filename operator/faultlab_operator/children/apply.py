@@ -10,7 +10,7 @@ from faultlab_operator.children.ownership import adopt_volumes, is_terminating, 
 from faultlab_operator.core import Key
 from faultlab_operator.services import Services
 
-REAPPLY_S: Final = 60.0
+REAPPLY_S: Final = 10.0
 """Children are applied again after this long even without a change, since not all of them are watched."""
 
 

@@ -21,7 +21,7 @@ from faultlab_operator.resources.base import Metadata
 log = logging.getLogger(__name__)
 
 
-REREAD_S: Final = 60.0
+REREAD_S: Final = 10.0
 """The Secret is not watched, so it is checked for changes at this interval."""
 
 
