@@ -32,7 +32,7 @@ class Sources:
         self.env_files: dict[str, list[str]] = {}
         """The env files and label files of each service. They may be outside `root`."""
         self.variable_files: set[Path] = set()
-        """Those files, and the env files of the project and of what it includes."""
+        """Every env file and label file that was read, including `.env`."""
 
     def read(self, files: Sequence[Path]) -> None:
         """Reads a Compose file with its overrides, and all files that they name."""
