@@ -1,4 +1,5 @@
 # Makes one key of examples/sharding.yaml hot: a second load reads it more often than one node can answer.
+# `kubectl wait --for=condition=Overloaded shardedstore/my-shards --timeout=3m` returns once that node refuses requests.
 # `kubectl delete -f examples/sharding-hot-key.yaml` lets it cool down.
 apiVersion: faultlab.dev/v1alpha1
 kind: LoadTest

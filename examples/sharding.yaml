@@ -1,7 +1,9 @@
 # A sharded store of four nodes under a light, even load, which runs until you delete it.
 #
 #   kubectl apply -f examples/sharding.yaml
+#   kubectl wait --for=condition=Ready loadtest/my-shards --timeout=3m
 #   kubectl apply -f examples/sharding-hot-key.yaml
+#   kubectl wait --for=condition=Overloaded shardedstore/my-shards --timeout=3m
 #   kubectl patch shardedstore my-shards --type merge -p '{"spec": {"mitigator": {"mode": "act"}}}'
 #   kubectl patch shardedstore my-shards --type merge -p '{"spec": {"mitigator": {"mode": "off"}}}'
 #   kubectl apply -f chaos/faults/sharding-partition.yaml

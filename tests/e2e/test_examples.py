@@ -174,6 +174,9 @@ def test_the_mitigator_relieves_the_hot_node_while_it_is_switched_on(world_lab: 
     apply(world_lab, namespace, "examples/sharding.yaml")
     await_more_successes(world_lab, namespace, "my-shards")
     apply(world_lab, namespace, "examples/sharding-hot-key.yaml")
+    wait_until(
+        lambda: world_lab.holds("shardedstore", "my-shards", "Overloaded", namespace), "Overloaded", START_S
+    )
     wait_until(lambda: count_refused_per_second() > 10, "the hot node refuses the excess", START_S)
     assert not get_status().get("decisions")
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { describeFault } from "../node_modules/.tried/model/faults.js";
 import { History, makeLaneKey } from "../node_modules/.tried/model/history.js";
 import { applyChange, findRecentOverlaps, EMPTY, findActiveFaults } from "../node_modules/.tried/model/state.js";
 
@@ -138,4 +139,12 @@ test("a system counts as deployed anew when it gets another load, but not when i
   const [system, load] = [{ type: "system", id: "s" }, { type: "load", id: "l", system: "s" }];
   const getDeployedMs = (...documents) => makeHistory(documents.map((change, index) => ({ ...change, atMs: index + 1 }))).deployedMs.get("s");
   assert.deepEqual([getDeployedMs(system, system), getDeployedMs(system, load, load), getDeployedMs(system, load, { ...load, id: "hot" })], [1, 2, 3]);
+});
+
+test("a member that joins later does not become a bridge of an earlier partition", () => {
+  const history = makeHistory();
+  const system = history.systems.get(SYSTEM);
+  history.record({ ...system, atMs: changes.at(-1).atMs + 1, members: [...system.members, { name: "newcomer" }] });
+  const [past] = history.faults.values();
+  assert.match(describeFault(past, history.systems.get(SYSTEM)), /are cut off$/);
 });

@@ -5,7 +5,7 @@ import { getEdges, makeEdgeKey } from "./geometry.ts";
 import { humanize } from "./format.ts";
 import { describeByWorkload } from "./workloads.ts";
 
-/** `among`: the system as it was when the fault began, if its pods come and go. */
+/** `among`: the system as it was when the fault began. Members may have come and gone since. */
 export type PastFault = Fault & { among?: System };
 
 /** A fault's own description is replaced by a shorter one if it has more characters than this. */

@@ -199,8 +199,7 @@ export class History {
   #indexFault(fault: Fault): void {
     if (fault.beganMs === undefined) return;
     const key = `${fault.id} ${fault.beganMs}`;
-    const system = this.systems.get(fault.system ?? "");
-    const among = this.faults.get(key)?.among ?? (this.pods.has(system?.id ?? "") ? system : undefined);
+    const among = this.faults.get(key)?.among ?? this.systems.get(fault.system ?? "");
     this.faults.set(key, among ? { ...fault, among } : fault);
   }
 

@@ -762,6 +762,10 @@ spec:
       type: number
       jsonPath: .status.maxToMean
       description: The busiest node's load divided by the mean.
+    - name: Overloaded
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Overloaded")].status
+      description: A node refuses operations for lack of capacity.
     - name: Mitigator
       type: string
       jsonPath: .spec.mitigator.mode

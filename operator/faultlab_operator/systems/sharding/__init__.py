@@ -13,6 +13,7 @@ from faultlab_operator.systems.sharding.rejections import measure_refused_share
 from faultlab_operator.systems.sharding.report_section import build_report_section
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import (
+    find_shared_by_loads,
     find_weak_reads_setting,
     get_node_count,
     list_node_addresses,
@@ -87,7 +88,9 @@ SYSTEM: Final = System(
         checksums=True,
         shard_events=GroupLed.EVENTS,
     ),
-    clients=Clients(endpoints=list_node_addresses, speaks=lambda _: "sharded"),
+    clients=Clients(
+        endpoints=list_node_addresses, speaks=lambda _: "sharded", shared_by_loads=find_shared_by_loads
+    ),
     checks=Checks(CHECKS, weak_reads=find_weak_reads_setting),
     display=Display(
         account=build_report_section,

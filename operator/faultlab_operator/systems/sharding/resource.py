@@ -140,6 +140,11 @@ class ShardedStore(Resource):
         Column("Shards", ".status.shardCount", "integer"),
         Column("Moves", ".status.moveCount", "integer", "Moves, splits and merges under way."),
         Column("Max/Mean", ".status.maxToMean", "number", "The busiest node's load divided by the mean."),
+        Column(
+            "Overloaded",
+            '.status.conditions[?(@.type=="Overloaded")].status',
+            description="A node refuses operations for lack of capacity.",
+        ),
         Column("Mitigator", ".spec.mitigator.mode", description="The hot spot mitigation mode."),
         Column("Partitioning", ".spec.partitioning.type", wide=True),
         Column("Directory", ".status.leader", description="The directory's leader.", wide=True),

@@ -110,3 +110,12 @@ def find_weak_reads_setting(spec: Mapping[str, Any]) -> str:
     mitigator = spec.get("mitigator") or {}
     caches = "cache" in (mitigator.get("allow") or Mitigation().allow)
     return "mitigator.allow: [cache]" if caches and mitigator.get("mode") == "act" else ""
+
+
+def find_shared_by_loads(spec: Mapping[str, Any]) -> str:
+    """Returns the part of a raw spec through which one load affects another, or "" if there is none."""
+    capacity = spec.get("capacity") or {}
+    if capacity.get("operationsPerSecond") or capacity.get("slowNodes"):
+        return "its capacity (spec.capacity)"
+    mitigator = spec.get("mitigator") or {}
+    return "its mitigator (spec.mitigator.mode)" if mitigator.get("mode") == "act" else ""

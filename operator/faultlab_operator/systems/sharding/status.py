@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from faultlab.contract.run import MemberView
 from faultlab.contract.sharding import ShardsStatus
+from faultlab.text import join_names, pluralize
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.systems.raft.rollout import describe_pod_error
@@ -28,6 +29,8 @@ from faultlab_operator.systems.sharding.settings import get_ordinal, list_node_n
 
 SETTLED: Final = "Settled"
 """The condition that says whether the store matches its spec."""
+OVERLOADED: Final = "Overloaded"
+"""The condition that says whether a node refuses operations for lack of capacity."""
 MAX_TEXT_LENGTH: Final = 1024
 
 
@@ -48,10 +51,12 @@ def build_store_status(
     before, metadata = store.status, store.metadata
     desired_nodes = list_node_names(metadata.name, store.spec.nodes)
     serving = _compute_serving_condition(desired_nodes, views, leader, pods)
+    nodes = _build_node_entries(list_node_names(metadata.name, wanted_pods), views, leader, before.nodes)
     conditions = before.conditions
     for kind, condition in (
         ("Ready", settled if serving[0] and not settled[0] else serving),
         (SETTLED, settled),
+        (OVERLOADED, _compute_overloaded_condition(nodes)),
     ):
         conditions = set_condition(conditions, kind, *condition, generation=metadata.generation, now=now)
     ready = sum(_is_ready(views, name) for name in desired_nodes)
@@ -65,9 +70,7 @@ def build_store_status(
             ),
             "ready_nodes": f"{ready}/{len(desired_nodes)}",
             "leader": None if leader is None else leader.member,
-            "nodes": _build_node_entries(
-                list_node_names(metadata.name, wanted_pods), views, leader, before.nodes
-            ),
+            "nodes": nodes,
         }
     )
     return status if leader is None else status.model_copy(update=_extract_map_fields(leader))
@@ -88,15 +91,31 @@ def _compute_serving_condition(
     not_ready = [name for name in desired_nodes if not _is_ready(views, name)]
     if not_ready:
         pod_errors = {pod["metadata"]["name"]: describe_pod_error(pod) for pod in pods}
-        errors = [f"; {name}: {pod_errors[name]}" for name in not_ready if pod_errors.get(name)]
-        reasons = [
-            f"; {name}: {reason}" for name in not_ready if (reason := _get_not_ready_reason(views, name))
-        ]
-        details = "".join(errors[:1] + reasons[:1])
-        return False, "NodesNotReady", f"not ready: {', '.join(not_ready)}{details}"
+        message = f"{join_names(not_ready, limit=3)} {pluralize(len(not_ready), 'is', 'are')} not ready"
+        # One cause is enough. A pod that cannot start comes first, since the others may only wait for it.
+        causes = [(name, pod_errors.get(name)) for name in not_ready]
+        causes += [(name, _get_not_ready_reason(views, name)) for name in not_ready]
+        for name, cause in causes:
+            if cause:
+                message += f": {cause}" if len(not_ready) == 1 else f" ({name}: {cause})"
+                break
+        return False, "NodesNotReady", message
     if leader is None:
         return False, "NoLeader", "all nodes are ready, but none leads the directory"
     return True, "AllNodesReady", f"{len(desired_nodes)} of {len(desired_nodes)} nodes are ready"
+
+
+def _compute_overloaded_condition(nodes: Sequence[NodeStatus]) -> ConditionValue:
+    """Returns a condition that is true if a node refuses at least one operation a second."""
+    overloaded = [node.name for node in nodes if (node.refused_per_second or 0) >= 1]
+    if not overloaded:
+        return False, "WithinCapacity", "no node refuses operations"
+    verb = pluralize(len(overloaded), "refuses", "refuse")
+    return (
+        True,
+        "CapacityExceeded",
+        f"{join_names(overloaded, limit=3)} {verb} operations for lack of capacity",
+    )
 
 
 def _get_not_ready_reason(views: Mapping[str, MemberView], name: str) -> str | None:

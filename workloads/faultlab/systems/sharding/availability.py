@@ -11,7 +11,7 @@ def explain_unavailable(maps: MapCache, group: GroupId | None) -> str:
     """Returns why this node finds no leader of `group`, or if `group` is None why it has no map."""
     if group is None:
         return f"this node has no shard map yet: {_explain_no_quorum(maps, DIRECTORY) or 'it is starting'}"
-    return _explain_no_quorum(maps, group) or f"{_describe_group(maps, group)} has no leader at the moment"
+    return _explain_no_quorum(maps, group) or f"{describe_group(maps, group)} has no leader at the moment"
 
 
 def make_unavailable_error(maps: MapCache, group: GroupId | None) -> str:
@@ -26,12 +26,12 @@ def _explain_no_quorum(maps: MapCache, group: GroupId) -> str | None:
     if not unreachable or len(members) - len(unreachable) >= needed:
         return None
     return (
-        f"{_describe_group(maps, group)} needs {needed} of its nodes ({', '.join(members)}),"
+        f"{describe_group(maps, group)} needs {needed} of its nodes ({', '.join(members)}),"
         f" but {', '.join(unreachable)} cannot be reached"
     )
 
 
-def _describe_group(maps: MapCache, group: GroupId) -> str:
+def describe_group(maps: MapCache, group: GroupId) -> str:
     """Returns "the directory", "shard N", or "group N" for a group that the map assigns no shard."""
     if group == DIRECTORY:
         return "the directory"

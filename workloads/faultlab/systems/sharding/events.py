@@ -1,6 +1,7 @@
 """A node's events: its own, and the relevant ones of its groups."""
 
 import logging
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -16,7 +17,6 @@ from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.node.events import MAX_STRIDE, EventReporter
 from faultlab.systems.sharding.placement.intervals import Intervals
 from faultlab.systems.sharding.placement.shard_map import GroupId, ShardId
-from faultlab.text import pluralize
 
 log = logging.getLogger("faultlab.sharding")
 
@@ -40,9 +40,9 @@ class EventEmitter:
         facts: Facts | None = None,
         **fields: Any,
     ) -> None:
-        """Emits an event; `message` is prefixed with the node's name."""
+        """Emits an event, whose `message` is a whole sentence."""
         if weight in ("news", "alarm"):
-            log.info("%s %s", self.node, message)
+            log.info("%s", message)
         self.events.add(
             MemberEvent(
                 id=self.events.next_id,
@@ -52,7 +52,7 @@ class EventEmitter:
                 wall_time=self.clock.wall_time(),
                 monotonic_ns=self.clock.monotonic_ns(),
                 incarnation=self.incarnation,
-                message=f"{self.node} {message}",
+                message=message,
                 weight=weight,
                 facts=None if facts is None else facts.as_json(),
                 **fields,
@@ -67,15 +67,14 @@ def emit_handover(
     pieces = tuple((start.hex(), None if end is None else end.hex()) for start, end in ranges)
     handover = Handover(move, group, shard, pieces)
     detail = msgspec.json.encode(handover).decode()
-    verb = "begins to own" if owned else "ceases to own"
-    amount = f"{len(pieces)} {pluralize(len(pieces), 'part')} of the keys"
-    message = f"says that group {group} {verb} {amount}"
+    verb = "takes over" if owned else "hands over"
+    message = f"shard {shard} {verb} the keys that move"
     emitter.emit("Took" if owned else "Gave", message, "detail", index=move, detail=detail, facts=handover)
 
 
 def make_directory_reporter(emitter: EventEmitter, tick_s: float) -> EventReporter:
     """Returns the reporter for the directory, which emits all the events of a RaftCluster."""
-    reporter = EventReporter(emitter.node, emitter.clock, tick_s, emitter.incarnation)
+    reporter = EventReporter(emitter.node, emitter.clock, tick_s, emitter.incarnation, "the directory")
     reporter.events = emitter.events
     return reporter
 
@@ -83,12 +82,14 @@ def make_directory_reporter(emitter: EventEmitter, tick_s: float) -> EventReport
 class GroupEventReporter(EventReporter):
     """Suppresses most events of a shard's group, because there are many groups and each holds elections."""
 
-    def __init__(self, emitter: EventEmitter, tick_s: float, group: GroupId) -> None:
+    def __init__(
+        self, emitter: EventEmitter, tick_s: float, group: GroupId, describe_group: Callable[[], str]
+    ) -> None:
+        """`describe_group` returns the group's current name for users, such as "shard 3"."""
         super().__init__(emitter.node, emitter.clock, tick_s, emitter.incarnation)
         self.events = emitter.events
         self.stride = MAX_STRIDE
-        self.shard = f"group {group}"
-        """The display name of the group's shard."""
+        self._describe_group = describe_group
         self._group = group
         self._emitter = emitter
 
@@ -97,14 +98,15 @@ class GroupEventReporter(EventReporter):
         if event.type == "LeaderElected":
             self._emitter.emit(
                 "ShardLed",
-                f"leads {self.shard}",
+                f"{self._emitter.node} was elected leader of {self._describe_group()} in term {event.term}",
                 "detail",
                 event.term,
                 GroupLed(self._group),
-                detail=self.shard,
+                detail=f"group {self._group}",
             )
         elif event.type == "InvariantViolated":
-            message = f"detected a broken invariant ({self.shard}, {event.detail})"
+            shard = self._describe_group()
+            message = f"{self._emitter.node} detected a broken invariant of {shard} ({event.detail})"
             self._emitter.emit(event.type, message, "alarm", event.term, detail=event.detail)
 
     def report_checkpoint(self, store: KeyValueStore) -> None:

@@ -81,7 +81,7 @@ class ShardMember(MemberShell):
         )
         emitter = EventEmitter(member, clock, secrets.token_hex(8))
         self.incarnation, self.events = emitter.incarnation, emitter.events
-        emitter.emit("Started", f"started with {len(self._log.groups)} groups", "detail")
+        emitter.emit("Started", f"{emitter.node} started with {len(self._log.groups)} Raft groups", "detail")
         versions = {member: NODE_VERSION}
         self._transport = PeerTransport(
             config.cluster,

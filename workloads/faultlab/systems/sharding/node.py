@@ -23,6 +23,7 @@ from faultlab.systems.raft.core.config import CoreConfig
 from faultlab.systems.raft.core.configuration import Configuration, name_of
 from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
+from faultlab.systems.sharding.availability import describe_group
 from faultlab.systems.sharding.cutover_pause import CutoverPause
 from faultlab.systems.sharding.directory.rebalancer import Rebalancer
 from faultlab.systems.sharding.events import (
@@ -395,16 +396,17 @@ class ShardNode:
             rule=self._rule,
             get_map_version=lambda: self.maps.version,
         )
-        member = GroupMember(
-            group, self._shared, store, GroupEventReporter(self._emitter, self._tick_s, group)
+        group_reporter = GroupEventReporter(
+            self._emitter, self._tick_s, group, partial(describe_group, self.maps, group)
         )
+        member = GroupMember(group, self._shared, store, group_reporter)
         self.groups[group] = member
         channels = MoverChannels(
             lambda command, reply: self.send_internal(group, Kind.WRITE, command, reply),
             lambda other, command, reply: self.send_internal(other, Kind.WRITE, command, reply),
             self._check_chunk_support,
             lambda move, reason: self._emitter.emit(
-                "MoveBlocked", f"cannot finish move {move}: {reason}", index=move
+                "MoveBlocked", f"{self._emitter.node} cannot finish move {move}: {reason}", index=move
             ),
         )
         self._movers[group] = Mover(

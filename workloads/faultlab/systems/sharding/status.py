@@ -4,6 +4,7 @@ from msgspec.structs import replace
 
 from faultlab import __version__
 from faultlab.contract.sharding import MoveStatus, NodeStatus, ShardsStatus, ShardStatus
+from faultlab.text import join_names
 
 from .availability import explain_unavailable
 from .directory.loads import LoadSamples
@@ -18,10 +19,13 @@ def explain_not_ready(node: ShardNode) -> str | None:
     if node.maps.current is None:
         return explain_unavailable(node.maps, None)
     leaderless = [member.group for member in node.groups.values() if member.shard and member.leader is None]
-    if leaderless:
-        count = f" ({len(leaderless)} shards have no leader)" if len(leaderless) > 1 else ""
-        return explain_unavailable(node.maps, leaderless[0]) + count
-    return None
+    if not leaderless:
+        return None
+    reason = f"it knows no leader for {len(leaderless)} of its shards"
+    unreachable = {name for group in leaderless for name in node.maps.list_unreachable(group)}
+    if unreachable:
+        reason += f", and cannot reach {join_names(sorted(unreachable), limit=3)}"
+    return reason
 
 
 def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> ShardsStatus:

@@ -30,6 +30,7 @@ class FakeStore:
         self.slow = 0
         """How many more times `POST /settings` replies that the settings are not reached yet."""
         self.load = 100.0
+        self.refused: dict[str, float] = {}
         self.moves: tuple[MoveStatus, ...] = ()
         self.hot_keys: tuple[KeyLoad, ...] = ()
         self.decisions: tuple[DecisionStatus, ...] = ()
@@ -61,7 +62,12 @@ class FakeStore:
             max_to_mean=1.2345,
             nodes=tuple(
                 NodeStatus(
-                    node, leads=1, holds=3, operations_per_second=self.load, leaving=node not in wanted
+                    node,
+                    leads=1,
+                    holds=3,
+                    operations_per_second=self.load,
+                    refused_per_second=self.refused.get(node, 0.0),
+                    leaving=node not in wanted,
                 )
                 for node in self.known
             ),

@@ -143,7 +143,7 @@ async def test_nodes_that_join_are_reported_once_they_answer(lab: Lab, nodes: li
     assert not is_ready(lab)
     store.rejoining.add("demo-5")
     await nodes[5].start()
-    await until(lambda: "demo-5: it has lost" in lab.condition("ShardedStore", "demo", "Ready")["message"])
+    await until(lambda: "it has lost" in lab.condition("ShardedStore", "demo", "Ready")["message"])
     assert len(store.known) == 5, "nor before it is admitted"
     store.rejoining.clear()
     nodes[5].emit("MapChanged")
@@ -255,5 +255,41 @@ async def test_a_node_that_does_not_start_is_named_with_its_error(lab: Lab, node
     await until(lambda: not is_ready(lab))
 
     reported = lab.condition("ShardedStore", "demo", "Ready")["message"]
-    assert_mentions(reported, "not ready: demo-3", "demo-3: ImagePullBackOff: no such image")
+    assert_mentions(reported, "demo-3", "not ready", "ImagePullBackOff: no such image")
     assert status(lab)["readyNodes"] == "3/4"
+
+
+async def test_of_many_nodes_that_are_not_ready_only_one_gives_its_cause(lab: Lab, nodes: list[Any]) -> None:
+    store = FakeStore(nodes, 4)
+    await begin(lab, {})
+    store.rejoining.update(("demo-2", "demo-3"))
+    for node in nodes[2:4]:
+        node.emit("MapChanged")
+
+    await until(lambda: status(lab)["readyNodes"] == "2/4")
+
+    reported = lab.condition("ShardedStore", "demo", "Ready")["message"]
+    assert_mentions(reported, "demo-2", "demo-3", "not ready")
+    assert reported.count("lost its disk") == 1
+
+
+async def test_a_store_is_overloaded_but_ready_while_a_node_refuses_operations(
+    lab: Lab, nodes: list[Any]
+) -> None:
+    def get_overloaded() -> dict[str, Any]:
+        return lab.condition("ShardedStore", "demo", "Overloaded")
+
+    store = FakeStore(nodes, 4)
+    await begin(lab, {})
+    assert get_overloaded()["status"] == "False"
+
+    store.refused = {"demo-1": 0.6, "demo-2": 30.0}
+    nodes[0].emit("HotSpotFound")
+    await until(lambda: get_overloaded()["status"] == "True")
+    assert "demo-2" in get_overloaded()["message"]
+    assert "demo-1" not in get_overloaded()["message"]
+    assert is_ready(lab)
+
+    store.refused = {}
+    nodes[0].emit("HotSpotGone")
+    await until(lambda: get_overloaded()["status"] == "False")

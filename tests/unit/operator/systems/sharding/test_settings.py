@@ -1,9 +1,10 @@
-"""From a ShardedStore's spec to the sizes of a node's logs."""
+"""From a ShardedStore's spec to the sizes of a node's logs, and to what its loads share."""
 
 import msgspec
 import pytest
 
 from faultlab.systems.sharding.settings import make_group_settings, make_log_settings
+from faultlab_operator.systems.sharding import SYSTEM
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import build_shards_config, build_store_settings
 
@@ -21,3 +22,20 @@ def test_the_log_size_bounds_the_shared_log_and_each_shards_own(spec, sizes) -> 
     assert (log.snapshot_bytes, log.segment_bytes, make_group_settings(config).snapshot_log_bytes) == sizes
     # An unknown field would stop older images, and any new field would restart the nodes.
     assert (b"snapshotLogBytes" in msgspec.json.encode(config)) == bool(spec)
+
+
+@pytest.mark.parametrize(
+    ("spec", "field"),
+    [
+        ({"capacity": {"operationsPerSecond": 40}}, "spec.capacity"),
+        ({"capacity": {"slowNodes": {"demo-2": 10}}}, "spec.capacity"),
+        ({"mitigator": {"mode": "act"}}, "spec.mitigator.mode"),
+    ],
+)
+def test_loads_affect_each_other_through_a_capacity_or_an_acting_mitigator(spec, field) -> None:
+    assert field in SYSTEM.clients.shared_by_loads(spec)
+
+
+@pytest.mark.parametrize("spec", [{}, {"capacity": {"slowNodes": {}}, "mitigator": {"mode": "observe"}}])
+def test_loads_share_nothing_otherwise(spec) -> None:
+    assert not SYSTEM.clients.shared_by_loads(spec)

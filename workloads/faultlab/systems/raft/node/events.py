@@ -8,10 +8,11 @@ from faultlab.contract.facts.common import Campaign
 from faultlab.contract.member import MemberEvent, Weight
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.events import EventRing
-from faultlab.systems.raft.core.configuration import name_of
+from faultlab.systems.raft.core.configuration import Configuration, name_of
 from faultlab.systems.raft.core.messages import SnapshotMeta
 from faultlab.systems.raft.core.ready import CoreEvent
 from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.text import join_names, pluralize
 
 MIN_STRIDE = 64
 MAX_STRIDE = 65_536
@@ -20,23 +21,31 @@ _MAX_INTERVAL_NS = 500_000_000
 
 _TEMPLATES: Final[dict[str, tuple[Weight, str]]] = {
     "Started": ("detail", "started"),
-    "RoleChanged": ("detail", "is now {role} in term {term}"),
-    "LeaderLost": ("news", "lost its leader"),
-    "ElectionStarted": ("news", "campaigns in term {term}"),
-    "LeaderElected": ("news", "was elected leader in term {term}"),
-    "LeaderKnown": ("detail", "follows {leader} in term {term}"),
-    "Applied": ("checkpoint", "has applied the log up to index {index}"),
-    "ConfigurationChanged": ("news", "uses the member list from index {index}"),
-    "SnapshotTaken": ("detail", "has a snapshot of everything up to index {index}"),
-    "SnapshotInstalled": ("news", "installed its leader's snapshot up to index {index}"),
-    "SnapshotRefused": ("news", "refused the snapshot of {leader} up to index {index}"),
-    "LeadershipTransfer": ("news", "hands over to {leader}"),
-    "InvariantViolated": ("alarm", "detected a broken invariant"),
+    "RoleChanged": ("detail", "is now {role}{of} in term {term}"),
+    "LeaderLost": ("news", "lost the leader{of}"),
+    "ElectionStarted": ("news", "runs for leader{of} in term {term}"),
+    "LeaderElected": ("news", "was elected leader{of} in term {term}"),
+    "LeaderKnown": ("detail", "follows {leader} as leader{of} in term {term}"),
+    "Applied": ("checkpoint", "has applied the log{of} up to index {index}"),
+    "ConfigurationChanged": ("news", "has a new member list{of}"),
+    "SnapshotTaken": ("detail", "has a snapshot{of} up to index {index}"),
+    "SnapshotInstalled": ("news", "was far behind, and caught up from a snapshot{of}"),
+    "SnapshotRefused": ("news", "refused a damaged snapshot{of} from {leader}"),
+    "LeadershipTransfer": ("news", "hands the leadership{of} over to {leader}"),
+    "InvariantViolated": ("alarm", "detected a broken invariant{of}"),
 }
-"""The weight and message template of each event type."""
+"""The weight and message template of each event type. `{of}` names the group, if the member has several."""
+_TEMPLATES_BY_DETAIL: Final[dict[tuple[str, str | None], str]] = {
+    ("ElectionStarted", "preVote"): "asks whether it could become leader{of} in term {term}",
+    ("ElectionStarted", "vote"): _TEMPLATES["ElectionStarted"][1],
+    ("ElectionStarted", "transfer"): "runs for leader{of} in term {term}, as its leader asked it to",
+    ("LeadershipTransfer", "begun"): _TEMPLATES["LeadershipTransfer"][1],
+    ("LeadershipTransfer", "given up"): "gave up handing the leadership{of} over to {leader}",
+}
+"""The templates for details that would mean nothing to a reader. Other details follow in parentheses."""
 _STEP_DOWN_TEMPLATES: Final[dict[str, tuple[Weight, str]]] = {
-    "LeaderLost": ("news", "stopped leading"),
-    "RoleChanged": ("news", "had to stop leading: it learnt of the later term {term}"),
+    "LeaderLost": ("news", "stepped down as leader{of} ({detail})"),
+    "RoleChanged": ("news", "stepped down as leader{of}, because another member is in term {term}"),
 }
 """The templates used when the event ends this member's own leadership."""
 
@@ -50,9 +59,13 @@ class EventReporter:
     the multiples of the larger one.
     """
 
-    def __init__(self, member: str, clock: Clock, tick_s: float, incarnation: str) -> None:
-        """`incarnation` distinguishes this process from others of the same member."""
+    def __init__(self, member: str, clock: Clock, tick_s: float, incarnation: str, group: str = "") -> None:
+        """`incarnation` distinguishes this process from others of the same member.
+
+        `group` names the Raft group in messages, such as "the directory".
+        """
         self._member = member
+        self._of_group = f" of {group}" if group else ""
         self._tick_s = tick_s
         self._clock = clock
         self.incarnation = incarnation
@@ -73,6 +86,11 @@ class EventReporter:
             detail = f"{detail} for {event.ticks * self._tick_s * 1000:.0f} ms"
         template = _STEP_DOWN_TEMPLATES.get(event.type) if self._leads else None
         self._leads = event.type == "LeaderElected" or (self._leads and template is None)
+        if (event.type, detail) in _TEMPLATES_BY_DETAIL:
+            template = ("news", _TEMPLATES_BY_DETAIL[event.type, detail])
+        elif event.configuration is not None:
+            # Every member reports the same change, so only the leader's report is news.
+            template = ("news" if self._leads else "detail", _choose_members_template(event.configuration))
         campaign = Campaign(event.detail) if event.type == "ElectionStarted" and event.detail else None
         self._add(
             event.type,
@@ -107,8 +125,8 @@ class EventReporter:
     def _add(self, kind: str, term: int, override: tuple[Weight, str] | None = None, **fields: Any) -> None:
         """Adds an event with its kind's weight and message template, unless `override` gives others."""
         weight, template = override or _TEMPLATES[kind]
-        message = f"{self._member} {template.format(term=term, **fields)}"
-        detail = fields.get("detail")
+        if override is None and fields.get("detail"):
+            template += " ({detail})"
         self.events.add(
             MemberEvent(
                 id=self.events.next_id,
@@ -118,11 +136,23 @@ class EventReporter:
                 wall_time=self._clock.wall_time(),
                 monotonic_ns=self._clock.monotonic_ns(),
                 incarnation=self.incarnation,
-                message=f"{message} ({detail})" if detail else message,
+                message=f"{self._member} {template.format(term=term, of=self._of_group, **fields)}",
                 weight=weight,
                 **fields,
             )
         )
+
+
+def _choose_members_template(configuration: Configuration) -> str:
+    """Returns the message template for a change to this configuration."""
+    verb = "begins to change" if configuration.joint else "has set"
+    template = f"{verb} the voters{{of}} to {join_names(map(name_of, configuration.voters))}"
+    learners = [name_of(learner) for learner in configuration.learners]
+    if learners:
+        template += (
+            f"; {join_names(learners)} {pluralize(len(learners), 'catches', 'catch')} up without a vote"
+        )
+    return template
 
 
 def format_event(event: CoreEvent) -> str:

@@ -90,12 +90,15 @@ class Controller:
 
         Call it only on the directory's leader.
         """
-        self._emitter.emit("MapChanged", f"has version {new.version} of the map", "detail", index=new.version)
+        self._emitter.emit(
+            "MapChanged", f"the shard map is now version {new.version}", "detail", index=new.version
+        )
         for move in new.moves:
             if move.id > self._last_reported_move:
                 self._last_reported_move = move.id
-                message = f"begins {describe_move(move)}: {move.reason or 'no reason given'}"
-                facts = MoveNotice(move.kind, description=message, shard=move.source)
+                description = f"begins {describe_move(move)}: {move.reason or 'no reason given'}"
+                facts = MoveNotice(move.kind, description=description, shard=move.source)
+                message = f"{describe_move(move)} begins"
                 self._emitter.emit("MoveBegun", message, index=move.id, detail=move.kind, facts=facts)
 
     def change(self, new: ShardMap, on_done: Callable[[bool], None]) -> bool:
@@ -254,8 +257,7 @@ class Controller:
                 return
             self._begun.discard(move.id)
             facts = MoveNotice(move.kind, description=f"{describe_move(move)} {outcome}", shard=move.source)
-            message = f"says that {facts.description}"
-            self._emitter.emit(event, message, index=move.id, detail=move.kind, facts=facts)
+            self._emitter.emit(event, facts.description, index=move.id, detail=move.kind, facts=facts)
 
         self.change(change_map(current, move), on_done)
 

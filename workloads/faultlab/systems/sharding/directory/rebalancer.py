@@ -1,7 +1,7 @@
 """Rebalances the store from the directory's leader, when nodes join or leave and for hot spots.
 
 The mitigator decides what to do about hot spots (mitigator/); this module records its decisions and, in mode
-`apply_action`, applies them.
+"act", applies them.
 """
 
 from collections import deque
@@ -12,7 +12,7 @@ from typing import Protocol, TypeAlias
 import msgspec
 
 from faultlab.contract.facts.sharding import HotSpotNotice, MitigationNotice
-from faultlab.contract.sharding import DecisionStatus, HotSpotKind, Mitigation
+from faultlab.contract.sharding import DecisionStatus, HotSpotKind, Mitigation, MitigationKind
 from faultlab.systems.sharding.directory.actions import apply_action, apply_rebalancing, needs_rebalancing
 from faultlab.systems.sharding.directory.changes import ChangeRefused
 from faultlab.systems.sharding.directory.controller import OTHER_CHANGE, Controller
@@ -31,6 +31,14 @@ LOAD_EVENT_INTERVAL_S = 1.0
 MAX_DECISIONS = 20
 POPULAR_SHARE = 0.1
 """A key with at least this share of all operations is reported."""
+_MITIGATION_PHRASES: dict[MitigationKind, str] = {
+    "move": "giving one of its shards to another node",
+    "split": "splitting one of its shards",
+    "cache": "caching its hot key on every node",
+    "readReplicas": "letting followers answer reads",
+    "subShard": "splitting its hot counter",
+    "scatter": "spreading new keys over all shards",
+}
 
 
 class MitigatorProtocol(Protocol):
@@ -102,7 +110,7 @@ class Rebalancer:
         )
         busiest = max(loads.nodes, key=loads.nodes.__getitem__, default=None)
         if busiest is not None:
-            message = f"sees that {busiest} is the busiest node, with {loads.nodes[busiest]:.0f} operations/s"
+            message = f"{busiest} is the busiest node, with {loads.nodes[busiest]:.0f} operations/s"
             self._emitter.emit(
                 "LoadSeen", message, "checkpoint", detail=msgspec.json.encode(loads).decode(), facts=loads
             )
@@ -163,16 +171,16 @@ class Rebalancer:
         for key in after.keys() - before.keys():
             spot = after[key]
             cause = "" if spot.kind == "node" else f" because of {spot.label}"
-            description = f"{spot.node} is a hot spot{cause}: it carries {spot.heat:.2f} times the mean"
+            description = f"{spot.node} is a hot spot{cause}: it carries {spot.heat:.2f} times the mean load"
             facts = HotSpotNotice(
                 spot.label, description=description, shard=_get_hot_shard(spot), node=spot.node
             )
-            self._emitter.emit("HotSpotFound", f"says that {description}", detail=spot.label, facts=facts)
+            self._emitter.emit("HotSpotFound", description, detail=spot.label, facts=facts)
         for key in before.keys() - after.keys():
             spot = before[key]
             description = describe_relief(spot, self._loads, now_s)
             facts = HotSpotNotice(spot.label, description=description, node=spot.node)
-            self._emitter.emit("HotSpotGone", f"says that {description}", detail=spot.label, facts=facts)
+            self._emitter.emit("HotSpotGone", description, detail=spot.label, facts=facts)
 
     def _on_scatter_done(self, decision: Decision, failure: str) -> None:
         """Records a decision to scatter keys as applied, or as not applied if `failure` is not empty."""
@@ -199,17 +207,28 @@ class Rebalancer:
             shard=_get_affected_shard(decision),
             node=None if spot is None else spot.node,
         )
-        self._emitter.emit(kind, f"decides: {description}", detail=decision.mitigation, facts=facts)
+        message = summarize_decision(decision, acted=acted) + (f" ({failure})" if failure else "")
+        self._emitter.emit(kind, message, detail=decision.mitigation, facts=facts)
         self.decisions.append(
             DecisionStatus(self._emitter.clock.wall_time(), decision.mitigation, description, acted)
         )
+
+
+def summarize_decision(decision: Decision, *, acted: bool) -> str:
+    """Returns a short sentence on what the mitigator does. The decision's explanation has the reasons."""
+    if decision.spot is None:
+        return decision.explanation
+    if decision.mitigation is None:
+        return f"the mitigator can do nothing: {decision.explanation}"
+    verb = "relieves" if acted else "would relieve"
+    return f"the mitigator {verb} {decision.spot.node} by {_MITIGATION_PHRASES[decision.mitigation]}"
 
 
 def describe_relief(spot: HotSpot, loads: LoadSamples, now_s: float) -> str:
     """Returns a sentence on how a hot spot ended. The node has cooled, but its key may still be popular."""
     if all(sample.node != spot.node for sample in loads.get_recent(now_s)):
         return f"{spot.node}, which was a hot spot, no longer reports its load"
-    relief = f"{spot.node} no longer stands out"
+    relief = f"{spot.node} is no longer a hot spot"
     if spot.kind == "key" and spot.key is not None:
         name = spot.key.decode("utf-8", "replace")
         share = next((hot.share for hot in loads.find_hot_keys(now_s) if hot.key == name), 0.0)

@@ -136,7 +136,8 @@ class RejoinManager:
                 self._handle_request(peer, message)
             case _Postponed(reason) if reason != self._postponed and not self.is_admitted:
                 self._postponed = reason
-                self.emitter.emit("ReplacementBlocked", f"has lost its disk and cannot rejoin yet: {reason}")
+                message = f"{self.emitter.node} has lost its disk and cannot rejoin yet: {reason}"
+                self.emitter.emit("ReplacementBlocked", message)
             case _KnownDisks(disks):
                 for name, uuid in disks.items():
                     self.remember_disk(name, uuid)
@@ -172,7 +173,7 @@ class RejoinManager:
 
         def on_done(done: bool) -> None:
             if done:
-                message = f"admits {node} with a new disk: it votes again once it has copied its shards"
+                message = f"{node} rejoins with a new disk, and votes again once it has copied its shards"
                 self.emitter.emit(
                     "NodeReplaced", message, index=current.version + 1, detail=node, facts=Replacement(node)
                 )

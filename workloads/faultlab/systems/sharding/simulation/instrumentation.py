@@ -113,4 +113,4 @@ class TraceEmitter(EventEmitter):
     def emit(self, kind: str, message: str, *_: Any, **__: Any) -> None:
         """Writes the event to the trace."""
         del kind
-        self._recorder.record("told", self.node, text=f"{self.node} {message}")
+        self._recorder.record("told", self.node, text=message)

@@ -5,6 +5,7 @@ from typing import get_args
 import pytest
 
 from faultlab.contract.member import MemberEvent
+from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.core.messages import Entry
 from faultlab.systems.raft.core.ready import CoreEvent, CoreEventType
 from faultlab.systems.raft.kv.store import KeyValueStore
@@ -102,7 +103,45 @@ def test_a_leader_that_stops_says_so_to_everybody_and_why() -> None:
         watch.report_core_event(CoreEvent(type="RoleChanged", term=term + 1, role="follower"))
     assert [event.message for event in watch.events if event.weight == "news"] == [
         Mentioning("demo-0", "elected", "term 1"),
-        Mentioning("demo-0", "stop leading", "term 2"),
+        Mentioning("demo-0", "stepped down", "term 2"),
         Mentioning("demo-0", "elected", "term 14"),
-        "demo-0 stopped leading (no majority)",
+        Mentioning("demo-0", "stepped down", "no majority"),
     ]
+
+
+@pytest.mark.parametrize(
+    ("type_", "detail", "words"),
+    [
+        ("ElectionStarted", "preVote", "asks whether"),
+        ("ElectionStarted", "vote", "runs for leader"),
+        ("ElectionStarted", "transfer", "runs for leader"),
+        ("LeadershipTransfer", "begun", "hands"),
+        ("LeadershipTransfer", "given up", "gave up"),
+    ],
+)
+def test_the_cores_keywords_stay_in_the_detail_and_out_of_the_message(type_, detail, words) -> None:
+    watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
+    watch.report_core_event(CoreEvent(type=type_, term=3, leader="demo-1", detail=detail))
+    (event,) = watch.events
+    assert event.detail == detail
+    assert detail not in event.message
+    assert_mentions(event.message, words)
+
+
+@pytest.mark.parametrize(
+    ("configuration", "words"),
+    [
+        (Configuration(("a", "b#7")), ("has set", "a and b")),
+        (Configuration(("a", "b"), outgoing=("a", "x")), ("begins", "a and b")),
+        (Configuration(("a",), learners=("c",)), ("c catches up",)),
+    ],
+)
+def test_a_change_of_members_names_them_and_is_news_only_from_the_leader(configuration, words) -> None:
+    watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
+    change = CoreEvent(type="ConfigurationChanged", term=3, detail="raw", configuration=configuration)
+    for event in (change, CoreEvent(type="LeaderElected", term=3), change):
+        watch.report_core_event(event)
+    as_follower, _, as_leader = watch.events
+    assert (as_follower.weight, as_leader.weight) == ("detail", "news")
+    assert_mentions(as_leader.message, *words)
+    assert "raw" not in as_leader.message

@@ -28,5 +28,5 @@ def test_the_end_of_a_hot_spot_is_reported_of_the_node_and_not_of_a_key_that_is_
         shard = ShardSample(7, 100.0, 0.0, 0.0, 0.0, 3, hot=(KeySample(b"star", 75.0, 0.0),))
         loads.add(1.0, NodeSample(node, 100.0, 0.0, (shard,)))
     assert_mentions(describe_relief(spot, loads, 1.0), "demo-0", "no longer", "key star", "75%")
-    assert describe_relief(spot._replace(key=b"forgotten"), loads, 1.0) == "demo-0 no longer stands out"
+    assert describe_relief(spot._replace(key=b"forgotten"), loads, 1.0) == "demo-0 is no longer a hot spot"
     assert describe_relief(spot, loads, 9.0).endswith("no longer reports its load")

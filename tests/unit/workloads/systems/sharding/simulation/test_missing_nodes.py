@@ -74,6 +74,15 @@ def test_a_node_without_a_majority_names_the_missing_nodes():
     assert_mentions(make_unavailable_error(maps, 1), "-NOTLEADER", "shard 1", "needs 2")
 
 
+def test_a_node_that_is_alone_counts_its_leaderless_shards_and_names_the_missing_nodes(monkeypatch):
+    store = Store()
+    for name in ("n2", "n3"):
+        store.simulation.end_process(name, power=True, reason="test")
+    monkeypatch.setattr(MapCache, "list_unreachable", lambda _maps, _group: ["n2", "n3"])
+    store.wait(lambda: "2 of its shards" in (explain_not_ready(store.node("n1")) or ""))
+    assert explain_not_ready(store.node("n1")).endswith("cannot reach n2 and n3")
+
+
 def test_data_outlives_every_disk_and_new_groups_can_be_founded_afterwards():
     store = Store()
     assert store.ask("n1", "SET", "a", "1") == "+OK"
