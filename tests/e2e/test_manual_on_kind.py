@@ -74,14 +74,16 @@ def test_a_standing_store_is_broken_twice_and_a_mitigator_is_switched_on(reader:
             reader.shell("kubectl wait --for=condition=HealVerified networkpartition/raft-partition")
             reader.type("kubectl replace --force -f chaos/faults/raft-partition.yaml")
             await_leader_of_a_later_term(output, term)
-        reader.shell("kubectl apply -f examples/sharding.yaml")
+        reader.shell("kubectl apply -f examples/sharding.yaml -f examples/sharding-hot-key.yaml")
+        reader.type("kubectl wait --for=condition=Overloaded shardedstore/my-shards --timeout=3m")
         reader.type(
             "kubectl patch shardedstore my-shards --type merge -p "
             """'{"spec": {"mitigator": {"mode": "act"}}}'"""
         )
         assert " act " in reader.shell("kubectl get shardedstores")
     finally:
-        files = ("chaos/faults/raft-partition.yaml", "examples/raft.yaml", "examples/sharding.yaml")
+        files = ["chaos/faults/raft-partition.yaml", "examples/raft.yaml"]
+        files += ["examples/sharding.yaml", "examples/sharding-hot-key.yaml"]
         reader.shell(f"kubectl delete --ignore-not-found -f {','.join(files)}")
 
 
