@@ -142,8 +142,9 @@ class FaultStatusWriter:
         status = self.fault.status
         if status.is_false("Healed") and status.is_true(RECOVERED):
             return "RecoveredLate"
+        must_hold = ("Injected", "Healed", RECOVERED, "HealVerified", "EffectObserved", "Renewed")
         problems = [
-            *filter(status.is_false, ("Injected", "HealVerified", RECOVERED, "EffectObserved", "Renewed")),
+            *filter(status.is_false, must_hold),
             *filter(status.is_true, ("Interrupted", "Restarted")),
         ]
         return self.get_reason(problems[0]) if problems else None

@@ -87,6 +87,18 @@ async def test_a_killed_target_that_runs_but_is_not_ready_is_not_back(lab: Stepp
     assert (await lab.step(key, 60))["reason"] == "TargetDown"
 
 
+async def test_a_target_that_is_down_is_the_reason_also_if_it_keeps_the_heal_from_being_verified(
+    lab: SteppedLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    key = lab.fault(action="kill", duration="2s")
+    await lab.step(key)
+    set_container(lab, running=False)
+    monkeypatch.setattr(lab.agents, "fetch_states", AsyncMock(side_effect=AgentError("no such pod")))
+    await lab.step(key, 2)
+    status = await lab.step(key, 1) and await lab.step(key, 60)
+    assert (lab.conditions(key)["HealVerified"], status["reason"]) == ("False", "TargetDown")
+
+
 async def test_a_fault_that_waits_for_its_next_round_reports_its_target(lab: SteppedLab) -> None:
     key = await run_until_healed(lab, repeat={"times": 2, "gap": "10m"})
     status = await lab.step(key, 6)
