@@ -91,6 +91,9 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         """
         await self._record_initial_size(key, cluster)
         pods, pods_now = self._list_pods(cluster), get_replicas(self._services, key)
+        if pods_now and not self._services.members.get_views(key):
+            # Otherwise an operator that has just started would take all members for lost.
+            self._follow(key, cluster, pods_now)
         outcome = await self._membership.reconcile(key, cluster, pods, pods_now)
         image = cluster.spec.image or self._services.settings.image
         children = build_raft_children(
@@ -99,7 +102,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         with block_on_refusal():
             await self._children.apply(key, cluster.metadata.uid, children)
         await self._membership.clean_up(key, cluster, pods, outcome)
-        self._follow(key, cluster, outcome)
+        self._follow(key, cluster, outcome.membership.pods)
         stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
         if stateful_set is None:  # It was deleted during this pass.
             return NOT_READY_REQUEUE_S
@@ -119,7 +122,8 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         status = build_cluster_status(cluster, summarize(views), members, outcome, now=services.clock.now())
         if await services.kube.patch_status(*key, status.wire(), uid=cluster.metadata.uid):
             rolled = derive_rollout_event(cluster.status, status)
-            for event in [*derive_membership_events(cluster.status, status), *([rolled] if rolled else [])]:
+            events = derive_membership_events(cluster.status, status, outcome.refusal)
+            for event in [*events, *([rolled] if rolled else [])]:
                 await services.post_event(key, event, uid=cluster.metadata.uid)
         if not has_condition(status.conditions, SETTLED) and status.leader is not None:
             return CHANGE_POLL_S
@@ -137,9 +141,9 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         )
         await self._services.kube.patch_status(*key, cluster.status.wire(), uid=cluster.metadata.uid)
 
-    def _follow(self, key: Key, cluster: RaftCluster, outcome: MembershipResult) -> None:
-        """Follows as many members as the membership has pods, and posts their elections as Events."""
-        names = list_member_names(key.name, outcome.membership.pods)
+    def _follow(self, key: Key, cluster: RaftCluster, count: int) -> None:
+        """Follows the first `count` members, and posts their elections as Events."""
+        names = list_member_names(key.name, count)
         follow_pods(self._services, key, names, self._list_pods(cluster), RaftStatus)
         self._election_events.watch(key)
 

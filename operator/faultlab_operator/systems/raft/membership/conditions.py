@@ -75,10 +75,13 @@ def compute_membership_condition(cluster: RaftCluster, outcome: MembershipResult
     return False, reason, "; ".join(clauses) or f"the voters should be {', '.join(sorted(set(desired)))}"
 
 
-def derive_membership_events(before: RaftClusterStatus, after: RaftClusterStatus) -> list[StatusEvent]:
+def derive_membership_events(
+    before: RaftClusterStatus, after: RaftClusterStatus, refusal: RefusingMember | None = None
+) -> list[StatusEvent]:
     """Returns Events for scaling or a replacement that began or is blocked, and for changed voters.
 
-    The first configuration that a leader reports is no change.
+    The first configuration that a leader reports is no change. The Event of a replacement also quotes the
+    explanation of `refusal`, which is too long for a condition.
     """
     old, new = _get_settled_condition(before), _get_settled_condition(after)
     if old is None or new is None or before.configuration is None or after.configuration is None:
@@ -88,7 +91,8 @@ def derive_membership_events(before: RaftClusterStatus, after: RaftClusterStatus
     if (new.reason != old.reason or new_learners) and new.reason in (SCALING_UP, SCALING_DOWN):
         events.append(StatusEvent("Normal", new.reason, new.message))
     if new.reason in (REPLACING, BLOCKED) and (new.reason != old.reason or new_learners):
-        events.append(StatusEvent("Warning", new.reason, new.message))
+        detail = f" ({refusal.explanation})" if refusal is not None and refusal.explanation else ""
+        events.append(StatusEvent("Warning", new.reason, new.message + detail))
     voters = _get_ids(after.configuration.voters)
     if not after.configuration.joint and voters != _get_previous_voter_ids(before.configuration):
         events.append(StatusEvent("Normal", "MembershipChanged", _describe_change(before, after)))
@@ -110,9 +114,8 @@ def _describe_change(before: RaftClusterStatus, after: RaftClusterStatus) -> str
 
 def _compute_replacement_condition(refusal: RefusingMember, outcome: MembershipResult) -> ConditionValue:
     """Returns a false condition saying that a member without its data is being replaced, or why not yet."""
-    detail = f" ({refusal.explanation})" if refusal.explanation else ""
     if refusal.blocked:
-        clauses = [f"{refusal.name} must be replaced{detail}, but not now: {refusal.blocked}"]
+        clauses = [f"{refusal.name} has no usable data and must be replaced, but not now: {refusal.blocked}"]
         if outcome.configuration is not None:
             clauses += _describe_learners(outcome.configuration, outcome.leader)
         return False, REPLACING if refusal.queued else BLOCKED, "; ".join(clauses)
@@ -120,7 +123,7 @@ def _compute_replacement_condition(refusal: RefusingMember, outcome: MembershipR
     return (
         False,
         REPLACING,
-        f"{refusal.name} can no longer run as {refusal.id}{detail}: it is removed and rejoins{waits}",
+        f"{refusal.name} has no usable data: its id {refusal.id} is removed, and it rejoins{waits}",
     )
 
 

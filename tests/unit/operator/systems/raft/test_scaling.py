@@ -305,6 +305,19 @@ async def test_a_member_that_lost_its_data_is_replaced_under_a_new_id(
 
 
 @pytest.mark.slow
+async def test_a_restarted_operator_asks_the_members_before_it_judges_a_replacement(
+    lab: Lab, five: list[Any]
+) -> None:
+    raft = FakeRaft(five, 3)
+    await begin(lab, 3)
+    lab.services.members.forget(Key("RaftCluster", NAMESPACE, "demo"))
+    raft.members["demo-1"].ready = False
+    refuse(lab, "demo-1")
+    await until(lambda: lab.deleted_pods == ["demo-1"])
+    assert messages(lab, "ReplacementBlocked") == []
+
+
+@pytest.mark.slow
 async def test_only_one_is_replaced_at_a_time_and_none_without_a_majority_of_the_others(
     lab: Lab, five: list[Any]
 ) -> None:
@@ -316,6 +329,7 @@ async def test_only_one_is_replaced_at_a_time_and_none_without_a_majority_of_the
         refuse(lab, name)
     await until(lambda: settled(lab).get("reason") == "ReplacementBlocked")
     assert "not a majority" in settled(lab)["message"]
+    assert "the log is damaged" not in settled(lab)["message"]
     await until(lambda: messages(lab, "ReplacementBlocked"))
     polls = five[0].polls
     await until(lambda: five[0].polls > polls + 3)
