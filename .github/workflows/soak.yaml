@@ -27,6 +27,7 @@ jobs:
           - {part: alternatives, shard: 1/1}
           - {part: weaknesses, shard: 1/1}
           - {part: lessons, shard: 1/1}
+          - {part: model, shard: 1/1}
           - {part: endurance, shard: 1/1}
           - {part: certain, shard: 1/1}
           - {part: kind, shard: 1/1}

@@ -123,11 +123,15 @@ class EmbeddedLab(Lab):
         finally:
             os.kill(pid, signal.SIGCONT)
 
-    def crash_node(self, node: str) -> None:
-        del node  # The world is its only node.
+    def kill(self) -> None:
+        """Kills the world with all its processes."""
         processes = self.descendants()
         os.kill(processes[0], signal.SIGKILL)
         wait_until(lambda: not alive(processes), "the world is gone", 5)
+
+    def crash_node(self, node: str) -> None:
+        del node  # The world is its only node.
+        self.kill()
         started = self.faultlab("up")
         assert started.returncode == 0, started.stderr
 

@@ -19,6 +19,7 @@ OWN_PART = {
     "alternatives": "tests/e2e/test_alternatives.py",
     "weaknesses": "tests/e2e/test_weaknesses.py",
     "lessons": "tests/e2e/test_lessons_live.py",
+    "model": "tests/e2e/test_model.py",
     "endurance": "tests/e2e/test_endurance.py",
 }
 """End-to-end modules that take an hour or so each."""
