@@ -23,6 +23,7 @@ class DurableState(msgspec.Struct, frozen=True):
 
     applied: Clock = {}  # The latest write of each site that is applied here.
     positions: dict[str, int] = {}  # The same for each incoming stream, named SITE/NUMBER.
+    has_lost_writes: bool = False  # The site once had writes that nobody will send again.
 
 
 class Version(NamedTuple):
@@ -58,6 +59,8 @@ class Batch(Message):
 
     stream: int
     writes: list[Write]
+    confirmed: int = 0
+    """The receiver has confirmed all of the sender's writes up to this timestamp, in every stream."""
 
 
 class Applied(Message):

@@ -15,6 +15,7 @@ Lloyd et al. define it (SOSP 2011, section 3). Their store, COPS, tracks each cl
 
 import zlib
 from collections import defaultdict, deque
+from collections.abc import Set
 from itertools import islice, product
 
 import msgspec
@@ -32,6 +33,7 @@ MAX_ARGUMENT_BYTES = 64 * 1024
 MAX_BATCH_WRITES = 250
 MAX_BATCH_BYTES = 256 * 1024
 MAX_OUTBOX = 100_000
+_LOST_WRITES = "has lost its disk and cannot catch up: delete the store and apply it again"
 
 
 def causes_applied(causes: m.Clock, applied: m.Clock) -> bool:
@@ -70,7 +72,9 @@ class Site(ProtocolRole[m.DurableState]):
                     self.serve(client, command, key, args)
                 except CommandRefused as refusal:
                     self.send(client, Answer, str(refusal))
-            case m.Batch(peer, _, stream, writes):
+            case m.Batch(peer, _, stream, writes, confirmed):
+                if confirmed > self.durable.applied.get(peer, 0):
+                    self.report_lost_writes()
                 self.receive(peer, stream, writes)
             case m.Applied(peer, _, stream, timestamp):
                 self.confirm(peer, stream, timestamp)
@@ -86,6 +90,11 @@ class Site(ProtocolRole[m.DurableState]):
                 self.ship(*link)
         held = sum(map(len, self.held.values()))
         self.status_fields = {"keys": len(self.items), "behind": held, "hints": self.outbox_size}
+
+    def why_not_ready(self, reachable: Set[str]) -> str | None:
+        """Returns why the site will never agree with the others again, or None. It needs no peer to serve."""
+        del reachable
+        return _LOST_WRITES if self.durable.has_lost_writes else None
 
     # Clients.
 
@@ -138,7 +147,7 @@ class Site(ProtocolRole[m.DurableState]):
         item.put(write.type, write.part, register)
         self.table[write.type, write.key, write.part] = register
         applied = join_clocks(self.durable.applied, {write.version.site: write.version.timestamp})
-        self.durable = m.DurableState(applied, self.durable.positions)
+        self.durable = msgspec.structs.replace(self.durable, applied=applied)
 
     # Sending. A stream has one batch in flight.
 
@@ -172,7 +181,9 @@ class Site(ProtocolRole[m.DurableState]):
                 writes.append(write)
                 room -= len(write.key) + len(write.part) + len(write.version.value or b"")
         if writes:
-            self.send(peer, m.Batch, stream, writes)
+            queues = (self.outgoing[peer, number] for number in range(STREAMS))
+            confirmed = min(queue[0].after.get(self.name, 0) for queue in queues if queue)
+            self.send(peer, m.Batch, stream, writes, confirmed)
         self.resend_at[peer, stream] = self.ticks + RESEND_TICKS
 
     def confirm(self, peer: str, stream: int, timestamp: int) -> None:
@@ -222,7 +233,7 @@ class Site(ProtocolRole[m.DurableState]):
             advanced[link] = write.version.timestamp
         for (origin, number), timestamp in advanced.items():
             positions = self.durable.positions | {f"{origin}/{number}": timestamp}
-            self.durable = m.DurableState(self.durable.applied, positions)
+            self.durable = msgspec.structs.replace(self.durable, positions=positions)
             self.send(origin, m.Applied, number, timestamp)
         for start in range(0, len(conflicts), MAX_BATCH_WRITES):
             self.report(conflicts[start : start + MAX_BATCH_WRITES])
@@ -242,6 +253,12 @@ class Site(ProtocolRole[m.DurableState]):
         if self.settings.delivery == "asItComes" or self.rule == BrokenRule.IGNORE_CAUSES:
             return True
         return causes_applied(write.after, self.durable.applied)
+
+    def report_lost_writes(self) -> None:
+        """Records that this site lacks writes that it has confirmed, which its peers have dropped."""
+        if not self.durable.has_lost_writes:
+            self.durable = msgspec.structs.replace(self.durable, has_lost_writes=True)
+            self.emit("WritesLost", _LOST_WRITES)
 
     def report(self, conflicts: list[m.Write]) -> None:
         """Emits an event about remote writes that conflict with ours. Their sites report ours in turn."""

@@ -82,7 +82,7 @@ class Store:
         for message in ready.messages:
             (self.answers if isinstance(message, Answer) else self.flying).append(message)
         for event in ready.events:
-            facts = event.facts.as_json()
+            facts = event.facts.as_json() if event.facts else None
             self.events.append(RunEvent(0, "", "member", event.type, "", subject=name, facts=facts))
 
 
@@ -262,3 +262,23 @@ def test_the_resource_passes_every_setting_and_has_the_protocols_defaults():
     settings = build_plan(MultiLeaderStoreSpec()).settings
     assert set(settings) == set(Settings.__struct_encode_fields__)
     assert SYSTEM.parse_settings(settings, {"site": ("a", "b")}) == Settings()
+
+
+@pytest.mark.parametrize("delivery", ["causal", "asItComes"])
+def test_a_site_that_has_lost_its_disk_is_not_ready_even_after_a_restart(delivery):
+    store = Store("ab", delivery=delivery)
+    store.ask("a", "SET old 1")
+    store.settle()
+    store.restart("a")
+    store.ask("a", "SET newer 1")
+    store.settle()
+    assert store.sites["b"].why_not_ready({"b"}) is None
+
+    store.contexts["b"] = Store("ab", delivery=delivery).contexts["b"]
+    store.sites["b"] = Site(store.contexts["b"], DurableState())
+    store.ask("a", "SET newest 1")
+    store.settle()
+    store.restart("b")
+    assert store.ask("b", "GET old") is None
+    assert_mentions(store.sites["b"].why_not_ready({"a", "b"}), "lost its disk", "apply it again")
+    assert store.sites["a"].why_not_ready({"a", "b"}) is None
