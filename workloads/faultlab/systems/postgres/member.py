@@ -53,14 +53,14 @@ class FailoverAgentMember:
             raise ConfigError(f"settings: {error}") from error
         self._stored = self._read_state()
         self._agent = FailoverAgent(name, list(members), settings, self._stored, time.monotonic())
-        self._server = LocalServer(self._address, config.members, Path(config.data_dir), settings)
+        key = read_key(Path(config.peer_key_file)) if config.peer_key_file else None
+        self._server = LocalServer(self._address, config.members, Path(config.data_dir), settings, key)
         self._step_timeout_s = settings.after_ms / 1000 * LEASE_SHARE
         self._observed: Server | None = None
         self._call: asyncio.Task[Any] | None = None
         self._problem = ""
         self._reporter = EventReporter(self._agent, settings)
         self.incarnation, self.events = self._reporter.incarnation, self._reporter.events
-        key = read_key(Path(config.peer_key_file)) if config.peer_key_file else None
         self.proof = hmac.new(key, f"admin {config.cluster}".encode(), "sha256").hexdigest() if key else None
         self.actions: Mapping[str, Action] = {"/fenced": self._handle_fenced}
         self._transport = PeerTransport(

@@ -59,7 +59,11 @@ class LocalServer:
         members: Sequence[PeerAddress],
         data_dir: Path,
         settings: FailoverAgentSettings,
+        password: bytes | None = None,
     ) -> None:
+        """`password` is the members' key, with which replicas log in as `postgres`."""
+        # As `server.sh` reads it. The driver cannot log in with a binary key, which only a user would supply.
+        self._unverified_password = password.rstrip(b"\n") if password and password.isascii() else None
         self._member = member
         self._members = {peer.name: peer for peer in members}
         self._retry_s = settings.retry_ms / 1000
@@ -97,8 +101,8 @@ class LocalServer:
     async def observe(self) -> Server | None:
         """Returns the server's state.
 
-        On a primary, also reconciles the replication slots when that is due. While the script carries out an
-        order, closes the connection and returns None.
+        On a primary, also reconciles the replication slots and the password when that is due. While the
+        script carries out an order, closes the connection and returns None.
         """
         if (self._run_dir / "order").exists():
             await self.close()
@@ -109,6 +113,9 @@ class LocalServer:
         history = self._read_history()
         if primary and time.monotonic() >= self._slots_due:
             await self._reconcile_slots(history)
+        if primary and self._unverified_password is not None:
+            await self._reconcile_password(self._unverified_password)
+            self._unverified_password = None
         settled = self._is_settled(int(lsn), int(received), idle=idle and not attached)
         return Server(history, int(lsn), primary, attached, streaming, settled)
 
@@ -184,6 +191,24 @@ class LocalServer:
         await self._execute(_DROP_SLOTS, slots)
         await self._execute(_CREATE_SLOTS, slots)
         self._slots_due = time.monotonic() + _SLOTS_EVERY_S
+
+    async def _reconcile_password(self, password: bytes) -> None:
+        """Sets the password of `postgres` if the server refuses it, as it does after a change of the key.
+
+        Setting it every time would count as a write.
+        """
+        try:
+            login = await psycopg.AsyncConnection.connect(
+                host="127.0.0.1", port=self._member.client_port, user="postgres", password=password.decode()
+            )
+        except psycopg.OperationalError:
+            # No replica can log in to acknowledge this commit.
+            cursor = await self._execute("SET synchronous_commit = local")
+            # The server's log may quote a statement, so this one holds only a hash.
+            verifier = cursor.connection.pgconn.encrypt_password(password, b"postgres", b"scram-sha-256")
+            await self._execute(sql.SQL("ALTER ROLE postgres PASSWORD {}").format(verifier.decode()))
+        else:
+            await login.close()
 
     async def _configure(self, **settings: str) -> None:
         """Sets the server's settings with ALTER SYSTEM, and reloads its configuration."""

@@ -25,13 +25,17 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def server() -> Iterator[LocalServer]:
+def server(unused_tcp_port: int) -> Iterator[LocalServer]:
     with tempfile.TemporaryDirectory() as folder:  # The path of a socket must be short.
         Path(folder, "key").write_text("secret")
         path = f"{Path(executable(SERVER_IMAGE)).parent}:{os.environ['PATH']}"
         script = files("faultlab_operator.systems.postgres") / "server.sh"
         smallest = ReplicatedStoreSpec(replicas=2, replication="sync", max_connections=10)
-        settings = build_server_settings(smallest, "demo") | {"listen_addresses": "", "fsync": "off"}
+        settings = build_server_settings(smallest, "demo") | {
+            "listen_addresses": "127.0.0.1",
+            "port": unused_tcp_port,
+            "fsync": "off",
+        }
         process = subprocess.Popen(
             [
                 *without_root(),
@@ -41,8 +45,8 @@ def server() -> Iterator[LocalServer]:
             ],
             env={"PATH": path, "VOLUME": folder, "RUN_DIR": folder, "PASSWORD_FILE": f"{folder}/key"},
         )
-        member = PeerAddress("a", "127.0.0.1")
-        yield LocalServer(member, [member], Path(folder), FailoverAgentSettings(run_dir=folder))
+        member = PeerAddress("a", "127.0.0.1", client_port=unused_tcp_port)
+        yield LocalServer(member, [member], Path(folder), FailoverAgentSettings(run_dir=folder), b"secret")
         process.terminate()
         assert process.wait(30) == 0
 
@@ -74,3 +78,25 @@ async def test_a_primary_whose_failover_agent_falls_silent_restarts_as_a_standby
     assert server.describe_progress(after) == Progress(2, "1/a")
     assert after.position >= leading.position > (1, fresh.lsn)
     await server.close()
+
+
+async def test_a_primary_takes_a_new_key_as_its_password(server: LocalServer, unused_tcp_port: int) -> None:
+    def log_in(password: str) -> None:
+        psycopg.connect(host="127.0.0.1", port=unused_tcp_port, user="postgres", password=password).close()
+
+    await server.perform(Create())
+    fresh = await once(server, lambda seen: seen.settled)
+    server.grant(60)
+    await server.perform(Promote((Epoch(1, "a", fresh.lsn),)))
+    await once(server, lambda seen: seen.primary)
+    await server.close()
+    log_in("secret")
+
+    member = PeerAddress("a", "127.0.0.1", client_port=unused_tcp_port)
+    folder = server._run_dir
+    successor = LocalServer(member, [member], folder, FailoverAgentSettings(run_dir=str(folder)), b"another")
+    await once(successor, lambda seen: seen.primary)
+    await successor.close()
+    log_in("another")
+    with pytest.raises(psycopg.OperationalError, match="password"):
+        log_in("secret")
