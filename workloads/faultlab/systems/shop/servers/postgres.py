@@ -42,14 +42,27 @@ class Postgres:
         self._server = server
         self._idle: list[psycopg.AsyncConnection[tuple[Any, ...]]] = []
         self._slots = asyncio.Semaphore(_MAX_CONNECTIONS)
+        self._install: Install | None = None
+        self._lacks_tables = False
 
     async def execute(self, command: Install | Transaction | Finish | ListPrepared) -> Any:
-        """Runs a command on an idle or new connection. Any error closes it and all idle connections."""
+        """Runs a command on an idle or new connection. Any error closes it and all idle connections.
+
+        After a command has found a table missing, the next one first repeats the Install: the server has lost
+        its volume.
+        """
+        if isinstance(command, Install):
+            self._install = command
         async with self._slots:
             connection = self._idle.pop() if self._idle else await self._connect()
             try:
-                result = await _run(psycopg.AsyncClientCursor(connection), command)
-            except BaseException:
+                cursor = psycopg.AsyncClientCursor(connection)
+                if self._lacks_tables and self._install is not None:
+                    await _run(cursor, self._install)
+                    self._lacks_tables = False
+                result = await _run(cursor, command)
+            except BaseException as error:
+                self._lacks_tables |= isinstance(error, errors.UndefinedTable)
                 # If the server has restarted, the idle connections are dead too.
                 await connection.close()
                 await self.close()

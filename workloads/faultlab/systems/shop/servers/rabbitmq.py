@@ -10,6 +10,7 @@ from typing import Any, Final, cast
 import aio_pika
 import msgspec
 from aio_pika.abc import AbstractChannel, AbstractConnection, AbstractIncomingMessage
+from aio_pika.exceptions import ChannelNotFoundEntity
 
 from faultlab.contract.group import GroupMember
 
@@ -35,20 +36,29 @@ class RabbitMQ:
         self._connecting = asyncio.Lock()
         self._tags = count(1)
         self._closing: set[asyncio.Task[None]] = set()
+        self._declare: Declare | None = None
+        self._lacks_queues = False
 
     async def execute(self, command: Declare | Publish | Fetch | Acknowledge) -> Any:
         """Runs a command and returns its result, connecting first if necessary.
 
-        Any error drops the connection, and is raised.
+        Any error drops the connection, and is raised. After a command has found a queue missing, the next one
+        first repeats the Declare: the broker has lost its volume.
         """
+        if isinstance(command, Declare):
+            self._declare = command
         async with self._connecting:
             if self._session is None:
                 connection = await aio_pika.connect(host=self._server.host, port=self._server.client_port)
                 self._session = _Session(connection, self._tags)
             session = self._session
         try:
+            if self._lacks_queues and self._declare is not None:
+                await session.run(self._declare)
+                self._lacks_queues = False
             return await session.run(command)
         except BaseException as error:
+            self._lacks_queues |= isinstance(error, ChannelNotFoundEntity)
             self._drop(session)
             task = asyncio.current_task()
             if isinstance(error, asyncio.CancelledError) and task and not task.cancelling():
