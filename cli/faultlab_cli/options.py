@@ -90,6 +90,6 @@ AllowOutside = Annotated[
     bool,
     typer.Option(
         "--allow-outside",
-        help="Start a Compose file's copy on a cluster although it names outside hosts or credentials.",
+        help="Let a Compose file's copy name and reach outside systems: no check, NetworkPolicy or watch.",
     ),
 ]

@@ -7,7 +7,7 @@ import typer
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.lazy_commands import TYPER_SETTINGS
-from faultlab_cli.options import Overrides, Without
+from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, AllowOutside, Overrides, Without
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_cli.terminal.escaping import escape_controls
 
@@ -28,20 +28,25 @@ def compose(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="A Compose file.")] = Path("compose.yaml"),
     overrides: Overrides = None,
     without: Without = None,
+    allow_outside: AllowOutside = False,
 ) -> None:
     """Print a Compose file's Kubernetes manifests, and every difference on standard error. Needs no cluster.
 
     The Secrets that they refer to are not printed.
     """
+    from faultlab_cli.compose.egress import build_egress_policy
     from faultlab_cli.compose.project import ComposeOptions, read_project
     from faultlab_cli.compose.translation import Translation
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=True, highlight=False, soft_wrap=True)
     translation = Translation(read_project(ComposeOptions(file, overrides or (), without or ()), console))
-    typer.echo(translation.format_manifests(), nl=False)
+    policies = [] if allow_outside else [build_egress_policy(DEFAULT_LAB_NAMESPACE)]
+    typer.echo(translation.format_manifests(policies), nl=False)
     for note in translation.list_notes():
         console.print(note)
+    if policies:
+        console.print("Added: a NetworkPolicy that limits the services' egress. --allow-outside omits it.")
     for reference in translation.outside_references:
         console.print(f"Warning: {reference}.")
     if secrets := translation.volumes.secrets:

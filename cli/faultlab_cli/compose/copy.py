@@ -14,6 +14,7 @@ from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
 from faultlab_cli.compose import images
+from faultlab_cli.compose.egress import DEFENCES, EgressWatch, build_egress_policy
 from faultlab_cli.compose.front import choose_front, list_candidates
 from faultlab_cli.compose.names import to_label
 from faultlab_cli.compose.project import ComposeOptions, read_project
@@ -52,6 +53,7 @@ class Copy:
             kube = contexts.connect_existing(self._world, target.kubeconfig, target.context)
             self._kind_cluster = images.find_kind_cluster(self._project, kube)
         self.translation = Translation(self._project)
+        self.policies = [] if options.allows_outside else [build_egress_policy(target.lab_namespace)]
         self.name = to_label(f"compose-{self._project.model['name']}")
 
     def print_plan(self) -> None:
@@ -62,10 +64,17 @@ class Copy:
         ]
         lines = [f"A copy of {self._options.file} runs {join_names(names)}, with fresh volumes."]
         lines += self.translation.list_notes()
-        if not self._target.is_embedded:
+        if self._target.is_embedded:
+            lines.append("The copy has no route out of the embedded world.")
+            if not self._options.allows_outside:
+                lines.append("Work that it sends to another namespace there stops the load and the faults.")
+        elif self._options.allows_outside:
             lines.append(
                 "The copy can reach the outside, such as a real database, mail server or payment API."
             )
+            lines += [f"  Allowed: {phrase}." for phrase in self.translation.outside_references]
+        else:
+            lines.append(DEFENCES)
             lines += [f"  Needs --allow-outside: {phrase}." for phrase in self.translation.outside_references]
         self._print("\n".join(lines))
 
@@ -97,6 +106,8 @@ class Copy:
             metadata = self._create_namespace(kube)["metadata"]
             namespace = metadata["name"]
             cleanup.callback(self._remove_namespace, kube, metadata)
+            for policy in self.policies:
+                kube.apply(policy, namespace)
             built = {}
             if target.is_embedded:
                 built = images.provide_embedded(project, namespace, cleanup, console)
@@ -113,7 +124,10 @@ class Copy:
             self.translation = Translation(project, built, operator["spec"]["containers"][0]["image"])
             startup = Startup(kube, namespace, self.translation, console)
             startup.run()
-            yield namespace, choose_front(startup, self._candidates)
+            front = choose_front(startup, self._candidates)
+            if not self._options.allows_outside:
+                cleanup.enter_context(EgressWatch(OperatorPod(kube, target.lab_namespace), namespace).run())
+            yield namespace, front
 
     def _create_namespace(self, kube: Kube) -> Document:
         """Creates the namespace of `-n`, or else the first free one. An existing one is never used."""

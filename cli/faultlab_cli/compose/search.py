@@ -63,7 +63,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
             file = folder / MANIFESTS_FILE
             if not command.continued or ((folder / RESULTS_FILE).exists() and not file.exists()):
                 folder.mkdir(parents=True, exist_ok=True)
-                file.write_text(copy.translation.format_manifests(), "utf-8")
+                file.write_text(copy.translation.format_manifests(copy.policies), "utf-8")
 
 
 def _name_workloads(copy: Copy, option: str, names: Sequence[str]) -> list[str]:

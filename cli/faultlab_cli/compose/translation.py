@@ -4,7 +4,7 @@ import graphlib
 import math
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from faultlab.masking import Masker, SecretFinder
@@ -70,9 +70,9 @@ class Translation:
         self.services = list(self._build_services())
         self.outside_references = list(list_outside_references(project, self.volumes.files.configuration))
 
-    def format_manifests(self) -> str:
-        """Returns all manifests except the Secrets as YAML."""
-        manifests = [*self.volumes.claims.values(), *self.services, *self.workloads.values()]
+    def format_manifests(self, policies: Sequence[Document] = ()) -> str:
+        """Returns the NetworkPolicies, and then all manifests except the Secrets, as YAML."""
+        manifests = [*policies, *self.volumes.claims.values(), *self.services, *self.workloads.values()]
         return "---\n".join(map(to_yaml, manifests))
 
     def list_notes(self) -> Iterator[str]:

@@ -333,8 +333,8 @@ class FindCommand:
                     allows_data_loss=self.allows_data_loss,
                     chooses_users=self._chooses_users(subject),
                 ).run()
-            except KeyboardInterrupt:
-                results.stop("it was interrupted")
+            except KeyboardInterrupt as interrupt:
+                results.stop(str(interrupt) or "it was interrupted")
                 is_interrupted = True
             except CliError as error:
                 if results.runs <= 1:

@@ -11,6 +11,7 @@ Pages (`http_port`), read-only but for `POST /v1/lab/deeds` and `POST /v1/course
 - `/v1/faults/audit`: active faults and leftovers on each node (`fault_audit`).
 - `/v1/faults/support`: which faults each node can do (`fault_support`).
 - `/v1/namespaces/NS/workloads/KIND/NAME/data`: the database files in a workload's pods (`data_search`).
+- `/v1/namespaces/NS/egress`: the connections that leave a namespace (`egress`).
 - `/v1/...`: live views, runs and their artifacts (`artifacts`).
 - `/v1/lab...`, `/v1/runs/UID/replay`, `.../proofs`, `.../differences`: the lab as browsers watch it
   (`web_ui`).
@@ -30,6 +31,7 @@ from faultlab_operator.core import WorkQueue
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.http.artifacts import ArtifactHandlers
 from faultlab_operator.http.data_search import DataSearch
+from faultlab_operator.http.egress import EgressReports
 from faultlab_operator.http.fault_audit import FaultAudit
 from faultlab_operator.http.fault_support import FaultSupportReport
 from faultlab_operator.http.guard import add_headers, make_guard_middleware
@@ -84,7 +86,9 @@ async def start(
     if agents is not None:
         apps[0].add_routes(FaultAudit(services, agents).routes())
         apps[0].add_routes(FaultSupportReport(services, agents).routes())
-        apps[0].add_routes(DataSearch(services, agents, Tokens(key, settings.namespace)).routes())
+        tokens = Tokens(key, settings.namespace)
+        apps[0].add_routes(DataSearch(services, agents, tokens).routes())
+        apps[0].add_routes(EgressReports(services, agents, tokens).routes())
     runners: list[web.AppRunner] = []
     ports: list[int] = []
     try:

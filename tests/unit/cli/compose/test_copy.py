@@ -1,20 +1,33 @@
 """The life of a Compose file's copy, with stand-ins for Compose, the cluster and the search."""
 
 import json
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 
 import httpx
+import msgspec
 import pytest
+import yaml
 from typer.testing import CliRunner
 
 from faultlab_cli.cluster import kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
-from faultlab_cli.compose import front, project, startup
+from faultlab_cli.compose import egress, front, project, startup
 from faultlab_cli.find.command import FindCommand
 from faultlab_cli.main import app
 from faultlab_cli.runs.secrets import with_copy_secret
+from faultlab_operator.metering.egress import Egress, EgressReport
+
+from tests.support.polling import wait_until
 
 WEB = {"image": "web", "ports": [{"target": 5678}]}
+
+
+def report_nothing() -> list[EgressReport]:
+    return [EgressReport()]
 
 
 class Cluster(kube.Kube):
@@ -29,8 +42,18 @@ class Cluster(kube.Kube):
         self.events: list[str] = []
         self.secrets: dict[str, dict] = {}
         self.searches: list[FindCommand] = []
+        self.policies: list[tuple[dict, list[str]]] = []
+        """Each policy with the workloads that were created before it."""
+        self.reports: Callable[[], Iterable[EgressReport]] = report_nothing
+
+    @contextmanager
+    def stream_reports(self, _path: str, **_options: object) -> Iterator[httpx.Response]:
+        lines = (msgspec.json.encode(report) + b"\n" for report in self.reports())
+        yield httpx.Response(200, content=lines)
 
     def apply(self, document: dict, _namespace: str) -> None:
+        if document["kind"] == "NetworkPolicy":
+            self.policies.append((document, list(self.kinds)))
         if document["kind"] == "Secret":
             self.secrets[document["metadata"]["name"]] = document
         if document["kind"] in ("Deployment", "Job", "Pod"):
@@ -81,6 +104,8 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(kube, "connect", lambda *_: cluster)
     monkeypatch.setattr(OperatorPod, "await_ready", lambda *_: ())
+    monkeypatch.setattr(OperatorPod, "stream", cluster.stream_reports)
+    monkeypatch.setattr(OperatorPod, "read_token", lambda _: None)
     monkeypatch.setattr(FindCommand, "execute", lambda command: cluster.searches.append(command) or 0)
     monkeypatch.setattr(project, "_find_compose", lambda _: ["sh", "-c", "cat compose.yaml"])
     monkeypatch.setattr(front, "_answers_http", lambda _startup, _name, port: port != 22)
@@ -126,7 +151,8 @@ def test_a_service_that_may_end_gets_a_deployment_only_if_it_keeps_running(clust
     ("options", "settings", "message"),
     [
         ("-n compose-shop", {}, "exists"),
-        ("--dry-run", {}, "can reach the outside"),
+        ("--dry-run", {}, "Neither sees"),
+        ("--dry-run --allow-outside", {}, "can reach the outside"),
         ("--budget 1s", {}, "--budget"),
         ("--protect wbe", {}, "expected a service"),
         ("--openapi missing.yaml", {}, "an existing file"),
@@ -166,3 +192,79 @@ def test_only_the_unset_variables_of_the_compose_file_are_named(monkeypatch) -> 
     )
     output = find("--dry-run", web=WEB | {"environment": {"FIRST": "${TYPO}", "SECOND": "$PRESENT"}})
     assert [name for name in ("TYPO", "PRESENT", "canary") if name in output] == ["TYPO"]
+
+
+def test_the_policy_precedes_every_pod_and_is_among_the_manifests(cluster: Cluster) -> None:
+    find("--lab-namespace lab --out found", web=WEB)
+    ((policy, earlier_workloads),) = cluster.policies
+    assert earlier_workloads == []
+    assert policy == egress.build_egress_policy("lab")
+    assert policy in yaml.safe_load_all(Path("found/compose-manifests.yaml").read_text())
+    for options, count in (([], 1), (["--allow-outside"], 0)):
+        output = CliRunner().invoke(app, ["convert", "compose", *options]).stdout
+        assert (output.count("kind: NetworkPolicy"), output.count("kind: Deployment")) == (count, 1)
+
+
+@pytest.mark.parametrize(
+    ("address", "port", "is_admitted"),
+    [
+        ("192.0.2.5", 443, True),
+        ("2001:db8::5", 80, True),
+        ("10.96.0.10", 53, True),
+        ("192.0.2.5", 5432, False),
+        ("10.1.2.3", 443, False),
+        ("172.18.0.1", 80, False),
+        ("169.254.0.1", 80, False),
+        ("fd00::5", 443, False),
+    ],
+)
+def test_the_policy_admits_only_dns_and_the_public_web(address: str, port: int, is_admitted: bool) -> None:
+    def matches(block: dict) -> bool:
+        networks = [block["cidr"], *block.get("except", ())]
+        return [network for network in networks if ip_address(address) in ip_network(network)] == networks[:1]
+
+    admitting = []
+    for rule in egress.build_egress_policy("lab")["spec"]["egress"]:
+        blocks = [peer["ipBlock"] for peer in rule.get("to", ()) if "ipBlock" in peer]
+        has_port = "ports" not in rule or {"protocol": "TCP", "port": port} in rule["ports"]
+        admitting.append(has_port and ("to" not in rule or any(map(matches, blocks))))
+    assert any(admitting) == is_admitted
+
+
+def test_work_that_leaves_the_copy_interrupts_the_search(cluster: Cluster, monkeypatch) -> None:
+    searching = threading.Event()
+    interrupts = []
+
+    def report() -> Iterator[EgressReport]:
+        yield EgressReport()
+        searching.wait(30)
+        yield EgressReport((Egress("web", "192.0.2.5", 5432),))
+
+    def search(_command: FindCommand) -> int:
+        try:
+            searching.set()
+            wait_until(lambda: False, "the search is interrupted", 5)
+        except KeyboardInterrupt as interrupt:
+            interrupts.append(str(interrupt))
+        return 0
+
+    cluster.reports = report
+    monkeypatch.setattr(FindCommand, "execute", search)
+    error = find(web=WEB)
+    assert all(word in error for word in ("web", "192.0.2.5", "5432", "--allow-outside"))
+    assert interrupts[0] in error
+    assert cluster.namespaces == {"compose-shop"}
+
+
+def test_a_copy_that_cannot_be_watched_gets_no_load(cluster: Cluster, monkeypatch) -> None:
+    monkeypatch.setattr(egress, "MAX_UNWATCHED_S", 0.05)
+    monkeypatch.setattr(egress, "RETRY_INTERVAL_S", 0)
+    cluster.reports = lambda: [EgressReport(unmeasured=("web-0",))]
+    assert "no agent measures web-0" in find(web=WEB)
+    assert cluster.searches == []
+
+
+def test_the_option_lifts_both_defences(cluster: Cluster) -> None:
+    cluster.reports = lambda: [EgressReport((Egress("web", "192.0.2.5", 5432),))]
+    find("--allow-outside", web=WEB | {"environment": {"DB_IP": "192.0.2.5"}})
+    assert (len(cluster.searches), cluster.policies) == (1, [])

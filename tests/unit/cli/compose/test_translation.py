@@ -169,6 +169,75 @@ def test_outside_systems_are_noticed(tmp_path: Path, variable: str, value: str, 
     assert [phrase.split()[0] for phrase in translation.outside_references] == [variable] * is_outside
 
 
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "DB_IP=192.0.2.5",
+        "CASSANDRA_CONTACT_POINTS=192.0.2.5,192.0.2.6",
+        "POSTGRES_SERVER=proddb",
+        "KAFKA_BROKERS=prodkafka:9092",
+        "CONN=Data Source=192.0.2.5,1433;Initial Catalog=x",
+        "CONN=Data Source=proddb\\\\main;Initial Catalog=x",
+        "CONN=dbname=shop host=proddb user=ann",
+        "CASSANDRA_SEEDS=db,prodnode",
+        "PGHOST=proddb",
+        "ANY=192.0.2.5",
+        'ANY={"primary": ["192.0.2.5"]}',
+        "ANY=http://192.0.2.5/1",
+        "ANY=redis://:pw@192.0.2.5/0",
+        "ANY=2001:db8::5",
+        "ANY=[2001:db8::5]:5432",
+        "ANY=db:9092,prodkafka:9092",
+        "ANY=mongodb://db:27017,prod:27017/shop",
+        "ANY=ann:pw@tcp(proddb)/shop",
+        "ANY=redis.corp.example",
+        "ANY=db.shop.svc.cluster.local",
+        "ANY=db.office.local",
+        "ANY=db.example.zz",
+        "API_VERSION=https://192.0.2.5/version",
+    ],
+)
+def test_an_outside_address_is_noticed_by_its_value(tmp_path: Path, setting: str) -> None:
+    variable, _, value = setting.partition("=")
+    translation = translate(tmp_path, web={"environment": {variable: value}}, db={"image": "postgres"})
+    assert translation.outside_references == [f"{variable} of web names an outside host"]
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "APP_VERSION=1.2.3.4",
+        "ANY=1.2.3 v1.2.3.4 1.2.3.4-beta Chrome/120.0.0.0 library==1.2.3.4 10.0.19041.1",
+        "ANY=main:app shop.wsgi:application shop.settings.local shop.worker.py",
+        "ANY=redis:7 postgres:16-alpine python:3.11 vendor/server:2019",
+        "BASE_IMAGE=server:2019",
+        "ANY=12:30 2027-01-03T12:30:45 1000:1000 02:42:ac:11:00:02 Shop::Application",
+        "ANY=0.0.0.0:80 [::]:80 :: ::1 127.0.0.1 localhost:8000 :8000 http://+:80",
+        "ANY=10.0.0.0/8 255.255.255.0 fd00::/8",
+        "ANY=db:5432,DB:5433",
+        "POSTGRES_SERVER=db",
+        "CELERY_BROKER=redis://db:6379/0",
+        "APP_SERVER=gunicorn",
+        "MAIL_HOST=null",
+        "ALLOWED_HOSTS=192.0.2.5",
+        "OPTIONS=--character-set-server=utf8mb4 --collation-server=utf8mb4_bin",
+    ],
+)
+def test_an_ordinary_value_is_no_outside_address(tmp_path: Path, setting: str) -> None:
+    variable, _, value = setting.partition("=")
+    translation = translate(tmp_path, web={"environment": {variable: value}}, db={"image": "postgres"})
+    assert translation.outside_references == []
+
+
+@pytest.mark.parametrize(("host", "count"), [("proddb", 3), ("192.0.2.5", 3), ("web", 0)])
+def test_commands_and_files_are_searched_by_value(tmp_path: Path, host: str, count: int) -> None:
+    (tmp_path / "app.yaml").write_text(f"database:\n  host: {host}\n")
+    (tmp_path / "settings.py").write_text("connect(\n    host=db_host,\n)\n")
+    (tmp_path / "nginx.conf").write_text("upstream backend { server web:80; }\nproxy_pass http://backend;\n")
+    web = {"command": ["consume", f"{host}:9092"], "healthcheck": {"test": ["CMD", "pg_isready", "-h", host]}}
+    assert len(translate(tmp_path, web=web | bind(tmp_path)).outside_references) == count
+
+
 def test_copied_configuration_is_searched_for_outside_hosts(tmp_path: Path) -> None:
     (tmp_path / "app.yaml").write_text("mail:\n  host: mail.invalid\n")
     (tmp_path / "nginx.conf").write_text("# https://docs.invalid\nproxy_pass http://web:80;\n")
