@@ -29,11 +29,10 @@ http.server.ThreadingHTTPServer(("", 8000), Handler).serve_forever()
 
 @pytest.mark.e2e
 @pytest.mark.soak
-@pytest.mark.also_on_kind
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("quiet_requests", [1, 150], ids=["in-the-trial", "in-a-run"])
 def test_an_address_in_code_stops_the_search(world_lab: Lab, tmp_path: Path, quiet_requests: int) -> None:
-    """This needs a cluster that does not enforce NetworkPolicies, as otherwise no work leaves."""
+    """Not on kind, whose network plugin may enforce the NetworkPolicy, so that no work leaves."""
     lab = world_lab
     other = f"{OTHER}-{quiet_requests}"
     copy = f"{COPY}-{quiet_requests}"

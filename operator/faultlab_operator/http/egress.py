@@ -78,13 +78,13 @@ class EgressReports:
             starting = {pod["metadata"]["uid"] for pod in pods if is_starting(pod, time.time())}
             egress: list[Egress] = []
             unmeasured = []
-            for pod, identity in sampled:
+            for sampled_pod, identity in sampled:
                 if trace := sampler.traces.by_uid.get(identity.uid):
                     may_fetch = identity.uid in was_starting | starting
                     for flow in find_outside_flows(trace, own_addresses, may_fetch=may_fetch):
                         address = flow.address if has_token else None
                         egress.append(Egress(identity.group, address, flow.port))
-                elif (location := locate_network(pod)) and location.is_running:
+                elif (location := locate_network(sampled_pod)) and location.is_running:
                     unmeasured.append(identity.name)
             if sampled:
                 yield EgressReport(tuple(egress), tuple(unmeasured))
