@@ -117,6 +117,8 @@ def list_outside_references(project: Project, files: Mapping[str, str]) -> Itera
             if not own_words.issuperset(_split_words(secret["source"])):
                 yield f"the secret {secret['source']} of {name} may be a credential for an outside service"
     for name, text in files.items():
+        if name.endswith(".log"):
+            continue  # A mounted log is full of its clients' addresses.
         settings = re.sub(r"(?m)^[ \t]*(#|;|//|--|\*).*", "", text)
         upstreams = re.findall(r"\bupstream\s+([\w.-]+)", settings)  # nginx's own names for its backends.
         # In code, `host=db_host` names a variable.

@@ -238,6 +238,12 @@ def test_commands_and_files_are_searched_by_value(tmp_path: Path, host: str, cou
     assert len(translate(tmp_path, web=web | bind(tmp_path)).outside_references) == count
 
 
+def test_a_mounted_log_is_no_configuration(tmp_path: Path) -> None:
+    log = tmp_path / "access.log"
+    log.write_text("192.0.2.5 - GET /\n")
+    assert translate(tmp_path, web=bind(log, "/access.log")).outside_references == []
+
+
 def test_copied_configuration_is_searched_for_outside_hosts(tmp_path: Path) -> None:
     (tmp_path / "app.yaml").write_text("mail:\n  host: mail.invalid\n")
     (tmp_path / "nginx.conf").write_text("# https://docs.invalid\nproxy_pass http://web:80;\n")
