@@ -269,7 +269,7 @@ class ServicePlanner:
         rule = self._rule
         if not self._has_audit or workload not in rule.created:
             return ""
-        as_if_existing = replace(rule, created=(), search=None, protected=())
+        as_if_existing = replace(rule, created=(), search=None)
         return (
             ""
             if as_if_existing.permits(workload, Harm.REPLACEMENT)

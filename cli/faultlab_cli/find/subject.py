@@ -137,9 +137,12 @@ class Subject:
             created=[
                 member
                 for member in members
-                if self.is_disposable
-                or (self.is_copy and member.name not in self.protected)
-                or ((member.kind, member.name) in own and not member.is_running)
+                if member.name not in self.protected
+                and (
+                    self.is_disposable
+                    or self.is_copy
+                    or ((member.kind, member.name) in own and not member.is_running)
+                )
             ],
             creates_system=self.is_disposable,
             is_copy=self.is_copy,

@@ -260,6 +260,17 @@ def test_growth_is_a_leak_only_if_it_goes_on_when_the_fault_is_repeated(tmp_path
     assert leak["expect"] == [{"check": "noLeaks", "of": "web", "tolerance": {"fileDescriptors": 80}}]
 
 
+def test_under_an_audit_a_protected_workload_is_refused_because_it_is_protected():
+    shop = replace(make_shop(is_disposable=True), protected=["database"])
+    experiments = list_experiments(shop, replace(PASS, has_audit=True), allows_data_loss=False)
+    (refusal,) = [
+        experiment.refusal
+        for experiment in experiments
+        if (experiment.shape, experiment.target) == ("replace", "database")
+    ]
+    assert "--protect" in refusal
+
+
 @pytest.mark.parametrize("has_audit", [True, False])
 def test_an_audit_is_not_failed_by_replacing_a_pod_whose_data_goes_with_it(has_audit):
     control = replace(PASS, has_audit=has_audit)
