@@ -20,7 +20,18 @@ pytestmark = [
     pytest.mark.xdist_group("model"),
 ]
 
-FIXED_SEEDS = [("raft", 1), ("locks", 1), ("sharding", 1)]
+FIXED_SEEDS = [
+    # The operator crashes while three members become five, and again while they become three.
+    ("raft", 37634),
+    # A child is deleted, a container killed, the world restarted, and a pod deleted.
+    ("locks", 184),
+    # A node is killed, the store is created again with four nodes and shrunk, and a child is deleted.
+    ("sharding", 12847),
+    # The broker loses its volume, and then the orders' database.
+    pytest.param("shop", 7, marks=pytest.mark.soak),
+    # The Secret with the superuser's password is deleted.
+    pytest.param("postgres", 10, marks=pytest.mark.soak),
+]
 FRESH_SEEDS = [(name, number) for name, system in TABLE.items() for number in range(system.soak_seeds)]
 
 

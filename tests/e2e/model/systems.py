@@ -48,8 +48,10 @@ class System(NamedTuple):
     """The operations of its standing load. None if it takes no load."""
     editable: bool = False
     """Whether an edit may turn any of `specs` into any other. Otherwise only the load is edited."""
-    after_volume_loss: Callable[[Object], AfterVolumeLoss] = lambda _: AfterVolumeLoss.KEEPS_DATA
-    """Returns the promise of a spec."""
+    after_volume_loss: Callable[[Object, str], AfterVolumeLoss] = lambda _spec, _claim: (
+        AfterVolumeLoss.KEEPS_DATA
+    )
+    """Returns what a spec promises if the claim with this name is lost."""
     is_at_rest: Callable[[Object], bool] = lambda _: True
     """Given the status of a Ready resource, returns whether no change is under way."""
     soak_seeds: int = 5
@@ -81,6 +83,21 @@ class System(NamedTuple):
 def _has_settled_members(status: Object) -> bool:
     conditions = {condition["type"]: condition["status"] for condition in status["conditions"]}
     return conditions["MembershipSettled"] == "True" and status["updatedReplicas"] == status["replicas"]
+
+
+def _promise_of_a_group(_spec: Object, _claim: str) -> AfterVolumeLoss:
+    """The members are fixed, and they refuse one that has forgotten what it promised."""
+    return AfterVolumeLoss.TELLS
+
+
+def _promise_of_postgres(spec: Object, _claim: str) -> AfterVolumeLoss:
+    """Without failover, no other member replaces a leader that has lost its data."""
+    return AfterVolumeLoss.KEEPS_DATA if "failover" in spec else AfterVolumeLoss.TELLS
+
+
+def _promise_of_the_shop(_spec: Object, claim: str) -> AfterVolumeLoss:
+    """The services are the members of a group. The broker and each database have a single copy."""
+    return AfterVolumeLoss.SERVES if claim.endswith(("-db-0", "-broker-0")) else AfterVolumeLoss.TELLS
 
 
 _CALM = {"electionTimeout": "1s", "heartbeatInterval": "200ms"}
@@ -118,25 +135,33 @@ TABLE = {
         is_at_rest=lambda status: not status.get("moveCount"),
         soak_seeds=30,
     ),
-    # An acceptor that forgets its votes is outside the failure model of Paxos.
     "paxos": System(
         "PaxosGroup",
         ({"proposers": 1, "acceptors": 3}, {"proposers": 2, "acceptors": 1}),
         DecisionClient,
         entrance="proposer",
         mix=_PROPOSALS,
-        after_volume_loss=lambda _: AfterVolumeLoss.SERVES,
+        after_volume_loss=_promise_of_a_group,
     ),
-    "byzantine": System("ByzantineGroup", ({}, {"quorum": 4}), DecisionClient, mix=_PROPOSALS),
-    "leaderless": System("QuorumStore", ({}, {"versions": "vectorClocks"}), KeyValueClient),
-    # A site sends each write only until the others have confirmed it.
+    "byzantine": System(
+        "ByzantineGroup",
+        ({}, {"quorum": 4}),
+        DecisionClient,
+        mix=_PROPOSALS,
+        after_volume_loss=_promise_of_a_group,
+    ),
+    "leaderless": System(
+        "QuorumStore",
+        ({}, {"versions": "vectorClocks"}),
+        KeyValueClient,
+        after_volume_loss=_promise_of_a_group,
+    ),
     "multileader": System(
         "MultiLeaderStore",
         ({"sites": 2}, {"sites": 3}),
         KeyValueClient,
-        after_volume_loss=lambda _: AfterVolumeLoss.TELLS,
+        after_volume_loss=_promise_of_a_group,
     ),
-    # Without failover, no other member replaces a leader that has lost its data.
     "postgres": System(
         "ReplicatedStore",
         (
@@ -144,18 +169,15 @@ TABLE = {
             {"replicas": 3, "replication": "quorum", "failover": {"mode": "quorum"}},
         ),
         SqlClient,
-        after_volume_loss=lambda spec: (
-            AfterVolumeLoss.KEEPS_DATA if "failover" in spec else AfterVolumeLoss.TELLS
-        ),
+        after_volume_loss=_promise_of_postgres,
     ),
-    # Each database has a single copy.
     "shop": System(
         "OrderProcessing",
         ({"transactions": "twoPhaseCommit"}, {"transactions": "saga"}),
         ShopClient,
         entrance="orders-0",
         mix={"read": 80, "write": 0, "order": 20},
-        after_volume_loss=lambda _: AfterVolumeLoss.SERVES,
+        after_volume_loss=_promise_of_the_shop,
     ),
 }
 """Every kind of system that the operator deploys, by the name of its folder."""

@@ -184,7 +184,7 @@ class Trial:
             for volume in obj.get("spec", {}).get("volumes", ()):
                 if volume.get("persistentVolumeClaim", {}).get("claimName") == claim["metadata"]["name"]:
                     self._delete(obj)
-        promise = self._system.after_volume_loss(self._manifests[0]["spec"])
+        promise = self._system.after_volume_loss(self._manifests[0]["spec"], claim["metadata"]["name"])
         if promise == AfterVolumeLoss.SERVES:
             self._is_data_promised = False
         elif promise == AfterVolumeLoss.TELLS:
