@@ -20,7 +20,7 @@ from faultlab_operator.children.reconciler import (
     block_on_refusal,
 )
 from faultlab_operator.children.status_types import ConditionValue
-from faultlab_operator.common.readiness import is_pod_ready
+from faultlab_operator.common.readiness import find_data_loss_exit, is_pod_ready
 from faultlab_operator.core import Key
 from faultlab_operator.errors import Blocked
 from faultlab_operator.kube.conditions import has_condition, set_condition
@@ -102,7 +102,11 @@ class GroupReconciler(BaseReconciler[Group]):
             self._build_member_entry(group, plan, name, role, views.get(name))
             for name, role in map_members_to_roles(key.name, plan.roles).items()
         ]
-        ready = blocker or self._compute_ready_condition(members)
+        ready = (
+            blocker
+            or self._describe_data_loss(group, plan, members)
+            or self._compute_ready_condition(members)
+        )
         leader = find_leader(views)
         return GroupStatus(
             observed_generation=generation,
@@ -134,6 +138,22 @@ class GroupReconciler(BaseReconciler[Group]):
         if pods.program is None:
             return Member(name=name, role=role, reachable=pod_ready, ready=pod_ready)
         return member.model_copy(update={"ready": member.ready and pod_ready})
+
+    def _describe_data_loss(self, group: Group, plan: Plan, members: list[Member]) -> ConditionValue | None:
+        """Returns the Ready condition if a member refuses to run without its data, and otherwise None.
+
+        A member beside a server is left out, because it can copy its data from the others.
+        """
+        metadata = group.metadata
+        roles = map_members_to_roles(metadata.name, plan.roles)
+        for member in members:
+            if member.reachable or plan.role(roles[member.name]).server is not None:
+                continue
+            pod = get_own_pod(self._services.cache, metadata.namespace, member.name, metadata.uid)
+            if pod is not None and find_data_loss_exit(pod) is not None:
+                advice = f"restore its volume, or delete this {group.kind_name} and apply it again"
+                return False, "DataLost", f"{member.name} has lost its data and cannot rejoin: {advice}"
+        return None
 
     def _compute_ready_condition(self, members: list[Member]) -> ConditionValue:
         """Returns the Ready condition: true if all members are ready, or else naming those that are not."""

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
+from faultlab.contract.member import EXIT_DATA
+
 
 def get_condition(obj: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
     """Returns the object's condition of type `kind`; empty if it has none."""
@@ -16,3 +18,13 @@ def is_pod_ready(pod: Mapping[str, Any] | None) -> bool:
     A pod that is being deleted can still be Ready.
     """
     return pod is not None and get_condition(pod, "Ready").get("status") == "True"
+
+
+def find_data_loss_exit(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    """Returns the container's last termination if it was for lack of data, and otherwise None."""
+    for container in (pod.get("status") or {}).get("containerStatuses") or ():
+        now, before = container.get("state") or {}, container.get("lastState") or {}
+        ended: Mapping[str, Any] | None = now.get("terminated") or before.get("terminated")
+        if ended is not None and ended.get("exitCode") == EXIT_DATA:
+            return ended
+    return None

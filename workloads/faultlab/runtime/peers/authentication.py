@@ -62,7 +62,8 @@ class PeerAuthenticator:
             return None
         return (
             f"{member!r} is known here with the data {known!r} and has come with {uuid!r}: it has lost its"
-            " data, or was given another's; replace it under a new id (the operator does; by hand: --replace)"
+            " data, or was given another's; restore its data, or in a Raft store replace it under a new id"
+            " (the operator does; by hand: --replace)"
         )
 
     def learn(self, member: str, uuid: str) -> None:

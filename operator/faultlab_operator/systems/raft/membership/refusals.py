@@ -10,9 +10,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from faultlab.contract.member import EXIT_DATA, ConfigurationStatus
+from faultlab.contract.member import ConfigurationStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.ownership import is_terminating
+from faultlab_operator.common.readiness import find_data_loss_exit
 from faultlab_operator.systems.raft.membership.configuration import (
     find_following_voters,
     get_names,
@@ -49,7 +50,7 @@ class RefusingMember:
 
 def is_refused(pod: Object) -> bool:
     """Returns whether the member's process ended for lack of its data, and is not running again."""
-    return _find_data_loss_exit(pod) is not None and not _is_running(pod) and not is_terminating(pod)
+    return find_data_loss_exit(pod) is not None and not _is_running(pod) and not is_terminating(pod)
 
 
 def get_refused_id(pod: Object) -> str | None:
@@ -128,20 +129,10 @@ def _explain_missing_majority(
 
 def _is_without_data(pod: Object, views: Mapping[str, MemberView]) -> bool:
     """Returns whether the member refused to start and has not responded since, even across its restarts."""
-    if _find_data_loss_exit(pod) is None or is_terminating(pod):
+    if find_data_loss_exit(pod) is None or is_terminating(pod):
         return False
     view = views.get(pod["metadata"]["name"])
     return not _is_running(pod) or view is None or not view.reachable
-
-
-def _find_data_loss_exit(pod: Object) -> Mapping[str, Any] | None:
-    """Returns the container's last termination if it was for lack of data, and otherwise None."""
-    for container in (pod.get("status") or {}).get("containerStatuses") or ():
-        now, before = container.get("state") or {}, container.get("lastState") or {}
-        ended: Mapping[str, Any] | None = now.get("terminated") or before.get("terminated")
-        if ended is not None and ended.get("exitCode") == EXIT_DATA:
-            return ended
-    return None
 
 
 def _is_running(pod: Object) -> bool:
@@ -152,5 +143,5 @@ def _is_running(pod: Object) -> bool:
 
 def _extract_last_log_line(pod: Object) -> str:
     """Returns the last line that the member logged before it exited, without the time and level."""
-    lines = str((_find_data_loss_exit(pod) or {}).get("message") or "").strip().splitlines()
+    lines = str((find_data_loss_exit(pod) or {}).get("message") or "").strip().splitlines()
     return _LOG_HEAD.sub("", lines[-1])[:300] if lines else ""

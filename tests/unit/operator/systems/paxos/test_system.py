@@ -7,6 +7,7 @@ import msgspec
 import pytest
 
 from faultlab.contract.group import GroupConfig
+from faultlab.contract.member import EXIT_DATA
 from faultlab.contract.run import RunEvent
 from faultlab.runtime.hosted.settings import check_config
 from faultlab.systems.paxos.system import SYSTEM
@@ -48,6 +49,22 @@ async def test_a_group_becomes_ready_with_a_pod_for_each_member_that_its_program
     config = msgspec.json.decode(written["data"]["config.json"], type=GroupConfig)
     for name in names:
         assert check_config(SYSTEM, config, name).name == name
+
+
+async def test_a_member_that_has_lost_its_data_is_named_with_what_to_do(lab: Lab) -> None:
+    lab.apply("PaxosGroup", "demo", {"acceptors": 3})
+    await until(lambda: lab.condition("PaxosGroup", "demo", "Ready").get("status") == "True")
+    container = {
+        "name": "member",
+        "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+        "lastState": {"terminated": {"exitCode": EXIT_DATA}},
+    }
+
+    lab.set_pod_status("demo-acceptor-1", {"podIP": None, "podIPs": None, "containerStatuses": [container]})
+
+    await until(lambda: lab.condition("PaxosGroup", "demo", "Ready").get("reason") == "DataLost")
+    message = lab.condition("PaxosGroup", "demo", "Ready")["message"]
+    assert_mentions(message, "demo-acceptor-1", "delete this PaxosGroup")
 
 
 async def test_who_agreed_on_something_cannot_be_changed(lab: Lab) -> None:
