@@ -18,7 +18,7 @@ from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, Lab
 from tests.support.cpu_share import can_share_cpu, double_cpu_share
 from tests.support.timeouts import pytest_itemcollected as pytest_itemcollected
 
-RUN_FIRST = ("test_scenarios.py", "test_nemesis.py", "test_added_system.py", "test_shop.py")
+RUN_FIRST = ("test_scenarios.py", "test_model.py", "test_nemesis.py", "test_added_system.py", "test_shop.py")
 RUN_LAST = ("test_deletions.py", "test_kubectl.py", "test_refusals.py")
 """The modules whose tests take longest come first and these last, so that all workers end together."""
 

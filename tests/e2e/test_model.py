@@ -22,11 +22,11 @@ pytestmark = [
 
 FIXED_SEEDS = [
     # The operator crashes while three members become five, and again while they become three.
-    ("raft", 37634),
+    pytest.param("raft", 37634, marks=pytest.mark.extended),
     # A child is deleted, a container killed, the world restarted, and a pod deleted.
-    ("locks", 184),
-    # A node is killed, the store is created again with four nodes and shrunk, and a child is deleted.
-    ("sharding", 12847),
+    pytest.param("locks", 184, marks=pytest.mark.extended),
+    # The load is killed, the store is created again and edited, and its StatefulSet is deleted.
+    pytest.param("sharding", 12847, marks=pytest.mark.extended),
     # The broker loses its volume, and then the orders' database.
     pytest.param("shop", 7, marks=pytest.mark.soak),
     # The Secret with the superuser's password is deleted.
@@ -43,7 +43,6 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
     world.down("--purge")
 
 
-@pytest.mark.soak
 @pytest.mark.parametrize(("name", "seed"), FIXED_SEEDS)
 def test_a_system_recovers_from_a_fixed_sequence(world: World, name: str, seed: int) -> None:
     Trial(world, TABLE[name], draw_sequence(TABLE[name], seed)).run()

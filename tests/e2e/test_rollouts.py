@@ -118,7 +118,7 @@ def test_no_acknowledged_write_is_lost_over_a_rollout_under_load(
     assert sum("has taken over" in text for text in restarts) >= 1, "the leader handed over first"
 
 
-@pytest.mark.extended
+@pytest.mark.soak
 def test_a_rollout_goes_on_where_an_operator_left_it(world_lab: Lab, namespace: str) -> None:
     start(world_lab, namespace, electionTimeout="500ms")
     before = uids(world_lab, namespace)

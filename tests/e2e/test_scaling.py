@@ -129,6 +129,7 @@ def test_three_become_five_and_five_three_under_load_and_nothing_is_lost(
     assert_nothing_was_lost(world_lab, namespace, tmp_path, ACKNOWLEDGED)
 
 
+@pytest.mark.soak
 def test_one_becomes_three_by_an_edit_and_three_one_again(world_lab: Lab, namespace: str) -> None:
     start(world_lab, namespace, replicas=1)
     world_lab.put(namespace, cluster(replicas=3))
@@ -201,7 +202,7 @@ def test_members_that_nobody_reaches_are_removed_by_the_majority_of_the_others(
     assert_nothing_was_lost(world_lab, namespace, tmp_path, 300)
 
 
-@pytest.mark.extended
+@pytest.mark.soak
 def test_a_change_of_members_goes_on_where_an_operator_left_it(world_lab: Lab, namespace: str) -> None:
     start(world_lab, namespace)
     before = uids(world_lab, namespace)

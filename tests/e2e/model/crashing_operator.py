@@ -18,7 +18,7 @@ def count_write(description: str) -> None:
     """Counts a write that is about to be sent, and does not return if the crash is due."""
     if not REQUEST.exists():
         return
-    writes_left = int(REQUEST.read_text())
+    writes_left = int(REQUEST.read_text() or 0)  # Empty if the world was killed while it was written.
     if writes_left > 0:
         REQUEST.write_text(str(writes_left - 1))
         return
