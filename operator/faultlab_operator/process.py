@@ -44,6 +44,8 @@ API_TIMEOUT_S: Final = 60.0
 
 RELIST_INTERVAL_S: Final = 60.0
 """The interval between full relists."""
+FIRST_RELIST_S: Final = 3.0
+"""The delay of the first relist. It doubles until it reaches `RELIST_INTERVAL_S`."""
 
 STOP_TIMEOUT_S: Final = 1.0
 """How long to wait for a cancelled task at shutdown. After that, the process exits without it."""
@@ -244,13 +246,19 @@ class Operator:
         await watch.relist(self._cache, kube, self._settings.watch_namespaces, self._settings.namespace)
 
     async def _relist_periodically(self, kube: KubeClient) -> None:
-        """Lists all watched kinds again at intervals, because the watches may have missed a deletion."""
+        """Lists all watched kinds again at intervals, because the watches may have missed a deletion.
+
+        The first intervals are short. Reconciles begin before kopf's watches do, so no watch reports what is
+        deleted in between, such as the pods that a restart of the node has ended.
+        """
+        interval_s = FIRST_RELIST_S
         while True:
-            await asyncio.sleep(RELIST_INTERVAL_S)
+            await asyncio.sleep(interval_s)
+            interval_s = min(2 * interval_s, RELIST_INTERVAL_S)
             try:
                 await self._relist(kube)
             except KubeError as error:
-                log.warning("%s; listing again in %d s", error, RELIST_INTERVAL_S)
+                log.warning("%s; listing again in %d s", error, interval_s)
 
     def _subscribe_queue(self, members: MembersHub, loads: LoadsHub) -> None:
         """Makes changes of the cache, of members and of loads wake the work queue."""

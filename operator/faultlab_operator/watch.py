@@ -165,12 +165,15 @@ async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: 
                 log.info("the API server does not know %s yet", kind)
                 objects = []
             for obj in objects:
+                key = get_object_key(obj)
+                if key in known_keys and cache.get(*key) is None:
+                    continue  # A watch has reported its deletion while the list was on its way.
                 if kind == "Pod":
                     _update_pod_addresses(cache, obj)
-                    unlisted_pods.discard(get_object_key(obj))
+                    unlisted_pods.discard(key)
                 if should_cache(obj, cache):
                     cache.put(obj)
-                    listed_keys.add(get_object_key(obj))
+                    listed_keys.add(key)
         for deleted_key in unlisted_pods:
             cache.pod_addresses.pop(deleted_key, None)
         for deleted_key in known_keys - listed_keys:

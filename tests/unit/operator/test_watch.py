@@ -1,11 +1,19 @@
 """What the cache believes, and whom a change wakes."""
 
+import asyncio
+from pathlib import Path
 from typing import Any
+
+import pytest
 
 from faultlab_operator.api import KINDS
 from faultlab_operator.core import Cache, Key
+from faultlab_operator.core.settings import Settings
 from faultlab_operator.kinds import WATCHED
+from faultlab_operator.process import Operator
 from faultlab_operator.watch import find_keys_to_wake, relist
+
+from tests.support.polling import until
 
 
 def obj(kind: str, name: str, version: int = 1, uid: str = "u", **more: Any) -> dict[str, Any]:
@@ -130,6 +138,25 @@ async def test_what_comes_during_a_list_is_not_lost() -> None:
     cache = Cache()
     await relist(cache, Lists([], meanwhile=lambda: cache.put(obj("RaftCluster", "new"))), (), "")  # type: ignore[arg-type]
     assert cache.keys("RaftCluster") == {Key("RaftCluster", "ns", "new")}
+
+
+async def test_what_is_deleted_during_a_list_does_not_return() -> None:
+    cache = Cache()
+    cluster = obj("RaftCluster", "gone")
+    cache.put(cluster)
+    await relist(cache, Lists([cluster], meanwhile=lambda: cache.drop(cluster)), (), "")  # type: ignore[arg-type]
+    assert not cache.keys("RaftCluster")
+
+
+@pytest.mark.usefixtures("virtual_time")
+async def test_what_was_deleted_before_the_watches_began_is_noticed_within_seconds(tmp_path: Path) -> None:
+    operator = Operator(Settings(data_dir=tmp_path))
+    operator._cache.put(obj("RaftCluster", "gone"))
+    relisting = asyncio.create_task(operator._relist_periodically(Lists([])))  # type: ignore[arg-type]
+    try:
+        await until(lambda: not operator._cache.keys("RaftCluster"), within_s=5)
+    finally:
+        relisting.cancel()
 
 
 async def test_the_addresses_of_foreign_pods_are_known_while_they_have_them() -> None:
