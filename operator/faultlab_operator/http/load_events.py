@@ -84,10 +84,10 @@ class LoadEventPublisher:
         loads: dict[str, tuple[str, Key]] = {}
         for obj in cache.list("LoadTest"):
             key, system = get_object_key(obj), obj["spec"]["system"]
-            loads[str(obj["metadata"].get("uid"))] = (
-                key.name,
-                Key(system["kind"], key.namespace, system["name"]),
-            )
+            # A load's new pod needs a full snapshot again.
+            status = self._services.loads.get_status(key.namespace, key.name)
+            uid = f"{obj['metadata'].get('uid')}/{status and status.started_at_monotonic_ns}"
+            loads[uid] = key.name, Key(system["kind"], key.namespace, system["name"])
         for dashboard in list_dashboards(cache):
             status = self._services.loads.get_status(dashboard.system.namespace, dashboard.hub_name)
             if status is not None:

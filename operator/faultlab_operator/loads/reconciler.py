@@ -67,7 +67,7 @@ MIN_COUNTERS_INTERVAL_S: Final = 1.0
 """The minimum interval between status writes that only update counters."""
 REQUEUE_AFTER_REFUSAL_S: Final = 30.0
 
-_NO_RATES: Final = dict.fromkeys(("users", "operations_per_second", "p50_ms", "p99_ms"))
+_NO_RATES: Final = dict.fromkeys(("users", "offered_per_second", "operations_per_second", "p50_ms", "p99_ms"))
 _PHASES: Final = {
     "starting": "Starting",
     "running": "Running",
@@ -254,6 +254,9 @@ class LoadTestReconciler:
             load.status.restarts = progress.restarts
         if problem := describe_image_problem(load, pod):
             await self._write_status(load, "Failed", False, "BadImage", problem)
+            return None
+        if is_terminating(pod) and not can_restart(load):
+            await self._report_end(load, POD_GONE, f"the load's pod {load.status.pod} was deleted")
             return None
         if has_ended(pod):
             return await self._reconcile_ended_pod(load, pod)

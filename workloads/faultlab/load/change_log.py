@@ -12,6 +12,7 @@ import msgspec
 
 from faultlab.contract.load import Blocker, LoadChange
 from faultlab.history.events import Event
+from faultlab.load.progress import read_progress
 
 MAX_CHANGES: Final = 100
 """Further changes are dropped: the first ones say all that a verdict needs."""
@@ -46,6 +47,7 @@ class ChangeLog:
         self._start_ns = start_ns
         self._clock = clock
         self._now = now
+        self._origin = "last restart" if read_progress().restarts else "start"
 
     def check_for_stall(self, due_ns: int) -> None:
         """Records a stall if the process woke much later than `due_ns`. Called regularly."""
@@ -97,7 +99,7 @@ class ChangeLog:
         time_ns = at_ns - self._start_ns
         then = self._now() - timedelta(microseconds=(self._clock() - at_ns) // 1000)
         wall_time = then.isoformat(timespec="microseconds").replace("+00:00", "Z")
-        message = f"the load {text}, {time_ns / 1e9:.1f} s after its start (at {then:%H:%M:%S} UTC)"
+        message = f"the load {text}, {time_ns / 1e9:.1f} s after its {self._origin} (at {then:%H:%M:%S} UTC)"
         self.changes.append(LoadChange(what, by, time_ns, wall_time, message, lasted_ns, blocker, *rates))
 
     def events(self) -> Iterator[Event]:

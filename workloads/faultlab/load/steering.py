@@ -1,14 +1,13 @@
 """Applies a load's shape, and ends the load when a stop condition is met."""
 
-import os
 import time
 from typing import Final, Protocol
 
 import gevent
-import msgspec
 
-from faultlab.contract.load import PROGRESS, LoadConfig, LoadPhase, LoadProgress
+from faultlab.contract.load import LoadConfig, LoadPhase
 from faultlab.load.plan import describe_met_stop_condition, multiplier_at
+from faultlab.load.progress import read_progress
 from faultlab.load.recorder import merge_paces
 from faultlab.load.reports import WorkerReport
 
@@ -40,7 +39,7 @@ class Steering:
     def __init__(self, load: SteerableLoad, config: LoadConfig) -> None:
         self._load = load
         self._config = config
-        self._earlier = msgspec.json.decode(os.environ.get(PROGRESS, "{}"), type=LoadProgress)
+        self._earlier = read_progress()
 
     def run(self) -> None:
         """Applies the shape until the load ends, and ends the load when a stop condition is met.

@@ -48,10 +48,12 @@ class FakeHub:
         for listener in self._listeners:
             listener(Key("RaftCluster", "lab", "demo"))
 
-    def load(self, *, ok: int) -> None:
+    def load(self, *, ok: int, started_at_monotonic_ns: int = 0) -> None:
         """Makes the load report `ok` responses in the last second, each of which took 2 ms."""
         window = LoadWindow(ok, ok, ok, 0, 0, 1.0, 2.0)
-        reported = LoadStatus("demo", "running", ok, 0, 0, 0, 20, window, 0, format_time(NOW), 0)
+        reported = LoadStatus(
+            "demo", "running", ok, 0, 0, 0, 20, window, 0, format_time(NOW), started_at_monotonic_ns
+        )
         self._load = msgspec.structs.replace(
             reported, latencies=(0, ok, *[0] * 12), latency_sum_s=round(0.002 * ok, 3)
         )

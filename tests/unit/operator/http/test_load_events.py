@@ -88,3 +88,13 @@ async def test_a_load_that_accepts_no_events_is_left_alone_for_a_while(lab: Fake
     clock.elapsed_s += RETRY_DELAY_S
     await publisher.publish()
     assert len(lab.hub.sent) == 1
+
+
+async def test_a_loads_new_pod_gets_the_full_state_again(lab: FakeLab) -> None:
+    publisher = LoadEventPublisher(lab.services, Journal("a", "embedded"))
+    lab.cache.put(_load_test())
+    lab.hub.load(ok=1)
+    await publisher.publish()
+    lab.hub.load(ok=1, started_at_monotonic_ns=123)
+    await publisher.publish()
+    assert [type(update.changes[0]) for update in lab.hub.sent] == [Lab, Lab]

@@ -146,6 +146,14 @@ async def test_a_load_with_a_history_runs_once_and_says_what_to_type(lab: Lab) -
     assert "Locust" not in message
 
 
+async def test_a_load_with_a_history_does_not_claim_to_start_while_its_pod_terminates(lab: Lab) -> None:
+    await started(lab)
+    lab.registry.patch("pods", NAMESPACE, "demo-load", {"metadata": {"finalizers": ["tests.dev/keep"]}})
+    delete_pod(lab)
+    await until(lambda: phase(lab) != "Running")
+    assert (phase(lab), lab.condition("LoadTest", "demo", "Ready")["reason"]) == ("Failed", "PodGone")
+
+
 async def test_a_load_that_does_not_answer_is_not_ready(lab: Lab, load: FakeLoad) -> None:
     await started(lab, STANDING)
     await load.stop()

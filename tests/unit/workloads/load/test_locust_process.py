@@ -278,12 +278,16 @@ def test_a_stop_condition_counts_what_earlier_pods_did(
     tmp_path: Path, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch, stop: dict[str, int]
 ) -> None:
     started_at = datetime.now(UTC) - timedelta(hours=1)
-    monkeypatch.setenv(PROGRESS, json.dumps({"ok": 1_000_000, "startedAt": started_at.isoformat()}))
+    monkeypatch.setenv(
+        PROGRESS, json.dumps({"restarts": 1, "ok": 1_000_000, "startedAt": started_at.isoformat()})
+    )
     with (
         serving(_slow_store()) as member,
         running(_config(tmp_path, [member], stop=stop), unused_tcp_port) as base,
     ):
-        assert _wait_for(base, "finished")["ended"]
+        status = _wait_for(base, "finished")
+        assert status["ended"]
+        assert "after its last restart" in status["changes"][-1]["message"]
 
 
 @needs_linux

@@ -301,7 +301,9 @@ class Guard(ProtocolRole[NoState]):
     def _report_recovery(self, lock: str, unavailable_ms: int) -> None:
         """Emits an event if nobody got the lock for long enough that it counts as unavailable."""
         if _count_as_unavailable(unavailable_ms):
-            message = f"{lock} is available again: nobody could get it for {unavailable_ms / 1000:.1f} s"
+            message = (
+                f"the {lock} lock is available again: nobody could get it for {unavailable_ms / 1000:.1f} s"
+            )
             self._announce(LOCK_RECOVERED, message, Recovery(lock, unavailable_ms))
 
     def _end_previous_tenure(self, lock: str, section: Section, name: str, token: int | None) -> None:

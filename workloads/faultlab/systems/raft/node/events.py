@@ -38,7 +38,10 @@ _TEMPLATES: Final[dict[str, tuple[Weight, str]]] = {
 _TEMPLATES_BY_DETAIL: Final[dict[tuple[str, str | None], str]] = {
     ("ElectionStarted", "preVote"): "asks whether it could become leader{of} in term {term}",
     ("ElectionStarted", "vote"): _TEMPLATES["ElectionStarted"][1],
-    ("ElectionStarted", "transfer"): "runs for leader{of} in term {term}, as its leader asked it to",
+    (
+        "ElectionStarted",
+        "transfer",
+    ): "runs for leader{of} in term {term}, because the old leader is handing over",
     ("LeadershipTransfer", "begun"): _TEMPLATES["LeadershipTransfer"][1],
     ("LeadershipTransfer", "given up"): "gave up handing the leadership{of} over to {leader}",
 }

@@ -171,7 +171,9 @@ class Rebalancer:
         for key in after.keys() - before.keys():
             spot = after[key]
             cause = "" if spot.kind == "node" else f" because of {spot.label}"
-            description = f"{spot.node} is a hot spot{cause}: it carries {spot.heat:.2f} times the mean load"
+            description = (
+                f"{spot.node} is a hot spot{cause}: the node carries {spot.heat:.2f} times the mean load"
+            )
             facts = HotSpotNotice(
                 spot.label, description=description, shard=_get_hot_shard(spot), node=spot.node
             )
