@@ -135,7 +135,7 @@ def _decisions(run: Run) -> list[Json]:
 def decision(run: Run, match: re.Match[str]) -> Values:
     """The figures in a decision are the mitigator's own estimates, and must be quoted unchanged."""
     for event in _decisions(run):
-        if event["message"].lower().rstrip(".").endswith(match[2].lower()):
+        if event["facts"]["description"].lower().rstrip(".").endswith(match[2].lower()):
             yield format_time(event["timeNs"]), match[2]
 
 
