@@ -109,23 +109,23 @@ class LoadTestReconciler:
             await self._report_invalid_spec(obj, describe_validation_error(error))
             return None
         pod = services.cache.get("Pod", key.namespace, get_load_pod_name(key.name))
-        if pod is not None and get_controller_uid(pod) != load.metadata.uid:
-            message = f"an earlier pod {get_load_pod_name(key.name)} is still there; it must go first"
-            await self._write_status(load, "Waiting", False, "WaitingForPredecessor", message)
-            return REQUEUE_S
-        if pod is None:
-            services.loads.forget(key.namespace, key.name)
-            return await self._reconcile_without_pod(load)
-        return await self._reconcile_with_pod(key, load, pod)
-
-    async def _reconcile_without_pod(self, load: LoadTest) -> float | None:
-        """Starts the load once its system is Ready, or reports its end if it cannot get another pod.
-
-        Until then the status says Waiting. Returns the seconds until the next pass; None after the end.
-        """
+        if pod is not None and get_controller_uid(pod) == load.metadata.uid:
+            return await self._reconcile_with_pod(key, load, pod)
+        services.loads.forget(key.namespace, key.name)
         if load.status.pod is not None and not can_restart(load):
             await self._report_end(load, POD_GONE, f"the load's pod {load.status.pod} was deleted")
             return None
+        if pod is not None:
+            message = f"an earlier pod {get_load_pod_name(key.name)} is still there; it must go first"
+            await self._write_status(load, "Waiting", False, "WaitingForPredecessor", message)
+            return REQUEUE_S
+        return await self._reconcile_without_pod(load)
+
+    async def _reconcile_without_pod(self, load: LoadTest) -> float | None:
+        """Starts the load once its system is Ready, unless it has passed a limit of its `stop`.
+
+        Until then the status says Waiting. Returns the seconds until the next pass; None after the end.
+        """
         if limit := describe_passed_limit(load, self._services.clock.now()):
             load.status.ended = limit
             await self._write_status(load, "Finished", False, "Finished", f"the load ended {limit}")

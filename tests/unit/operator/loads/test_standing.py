@@ -104,6 +104,20 @@ async def test_a_stop_is_final(lab: Lab, load: FakeLoad, reported: str, final: s
     assert phase(lab) == final
 
 
+async def test_somebody_elses_pod_of_its_name_does_not_revive_a_stopped_load(
+    lab: Lab, load: FakeLoad
+) -> None:
+    await started(lab, STANDING)
+    load.phase = "stopped"
+    await until(lambda: phase(lab) == "Stopped")
+    uid = get_pod_uid(lab)
+    lab.registry.patch("pods", NAMESPACE, "demo-load", {"metadata": {"ownerReferences": None}})
+    await asyncio.sleep(3)  # In virtual time.
+    delete_pod(lab)
+    await assert_no_successor(lab, uid)
+    assert phase(lab) == "Stopped"
+
+
 @pytest.mark.parametrize("stop", [{"operations": 100}, {"after": "1h"}])
 async def test_a_limit_that_has_passed_starts_no_pod(lab: Lab, load: FakeLoad, stop: dict[str, Any]) -> None:
     load.ok = 100
