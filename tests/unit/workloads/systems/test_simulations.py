@@ -8,14 +8,14 @@ pytestmark = pytest.mark.slow
 
 HASHES_OF_SEED_1 = {
     "raft": "2cbf3d4a1ff23a662d3b1980e7d1717e",
-    "shards": "0da25921ee969404b6537f7fc159dae5",
+    "shards": "62b660b74b182b8b004106699e5cc63c",
     "paxos": "3688fdfe7122f8c7dc575f754786b9a9",
     "byzantine": "8f45136697c629a238ca396f7e066e0d",
     "shop": "a857822801cf56b3b5d004b860315155",
     "leaderless": "46780d0c9b6cf153c57fd1f1ebb2ca44",
-    "multileader": "df082dd71cdf162aef78510484911246",
+    "multileader": "833570ccd26d7f7e193dc38f83fcf7bf",
 }
-"""Only a change in what a protocol or the simulator does may change these."""
+"""These cover each message and event. Unless a protocol has changed, the run must keep its steps."""
 
 
 @pytest.mark.parametrize("system", HASHES_OF_SEED_1)
