@@ -131,8 +131,11 @@ def test_a_scenario_is_refused_for_what_it_would_create(
     # kubectl does not check it first, so the operator has to.
     world_lab.put(namespace, _manifest("Scenario", "wrong", spec))
     message = wait_until(lambda: _refusal(world_lab, namespace, "scenario", "wrong"), "the refusal", 10)
+    assert "there is no RaftCluster nobody" in message
+    # A condition has room for only the first problem.
+    reasons = " ".join(world_lab.status_of("scenario", "wrong", namespace)["reasons"])
     for expected in ("there is no RaftCluster nobody", "replicas must be odd", "triangle"):
-        assert expected in message
+        assert expected in reasons
 
 
 def test_a_namespace_without_the_label_is_left_alone(world_lab: Lab, tmp_path: Path) -> None:

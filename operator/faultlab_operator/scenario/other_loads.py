@@ -7,6 +7,7 @@ changes nothing, unless the two share more than the servers, or a check counts w
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Cache
 from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, find_check_for_anomaly
 from faultlab_operator.judge.figures.catalog import FIGURES
@@ -17,6 +18,8 @@ from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems import SYSTEMS
 
 _SILENT_PHASES: Final = ("Stopped", "Finished", "Failed")
+_PASSING_OBSTACLES: Final = ("SystemNotFound", "SystemNotReady", "WaitingForPredecessor")
+"""The reasons of a waiting load that starts by itself once the run's system is Ready."""
 _CHECKS_OF_ALL_WORK: Final = frozenset(
     {*SYSTEM_MEASURES, NO_LEAKS.name, *(name for name, figure in FIGURES.items() if figure.by.sampled)}
 ) - {"voters"}
@@ -52,7 +55,7 @@ def describe_rival_run(scenario: Scenario, cache: Cache, own: Mapping[str, Any] 
 def describe_interference(scenario: Scenario, cache: Cache) -> str:
     """Says how a load that no running scenario owns can change the run's verdict; empty if none can."""
     for load in _iter_other_loads(scenario, cache):
-        if (load.get("status") or {}).get("phase") in _SILENT_PHASES or is_busy(load, scenario, cache):
+        if _is_silent(load) or is_busy(load, scenario, cache):
             continue
         if cause := _find_cause(scenario, cache, load["spec"]):
             metadata = load["metadata"]
@@ -62,6 +65,14 @@ def describe_interference(scenario: Scenario, cache: Cache) -> str:
                 f"{metadata['namespace']} delete loadtest {metadata['name']}`); {RUN_AGAIN}"
             )
     return ""
+
+
+def _is_silent(load: Mapping[str, Any]) -> bool:
+    """Returns whether the load sends nothing until somebody acts, as by labelling a Secret for it."""
+    phase = (load.get("status") or {}).get("phase")
+    if phase == "Waiting":
+        return get_condition(load, "Ready").get("reason") not in _PASSING_OBSTACLES
+    return phase in _SILENT_PHASES
 
 
 def _find_cause(scenario: Scenario, cache: Cache, other_spec: Mapping[str, Any]) -> str:

@@ -109,6 +109,10 @@ async def test_another_load_interferes_only_if_it_shares_more_than_the_servers(
         assert_mentions(message, cause, "delete loadtest light")
         await lab.kube.patch("LoadTest", NAMESPACE, "light", {"status": {"phase": "Stopped"}})
         assert not describe_interference(scenario, lab.cache)
+        for reason, starts_by_itself in (("SystemNotReady", True), ("SecretNotEnabled", False)):
+            status = {"phase": "Waiting", "conditions": [{"type": "Ready", "reason": reason}]}
+            await lab.kube.patch("LoadTest", NAMESPACE, "light", {"status": status})
+            assert bool(describe_interference(scenario, lab.cache)) == starts_by_itself
 
 
 @pytest.mark.parametrize("phase", ["Pending", "Fault"])
