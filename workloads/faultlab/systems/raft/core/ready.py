@@ -91,7 +91,8 @@ class ReceivedChunk(msgspec.Struct, frozen=True, gc=False):
 class Ready(msgspec.Struct, kw_only=True, gc=False):
     """A batch of work for the host. Process Readys in the order in which they came, each in these steps:
 
-    1. Write `received` to the incoming snapshot file, in order.
+    1. Write `received` to the incoming snapshot file, in order. The first chunks of a later snapshot may
+       follow those of `snapshot`. They begin a new file, so write them after step 2: see `split_received`.
     2. If `snapshot` is set, the incoming file is complete and the received bytes match their checksum. Make
        the file durable (fsync, rename, fsync the directory). Replace the log on disk with an empty one that
        begins after the snapshot's index, because the old log contradicts the snapshot or ends before it. Then
@@ -128,3 +129,10 @@ class Ready(msgspec.Struct, kw_only=True, gc=False):
     lost_reads: list[int]
     """The contexts of reads that a leader change aborted, without any effect."""
     events: list[CoreEvent]
+
+    def split_received(self) -> tuple[list[ReceivedChunk], list[ReceivedChunk]]:
+        """Returns the chunks to write before `snapshot` is installed, and those to write afterwards."""
+        end = len(self.received)
+        while self.snapshot is not None and self.received[end - 1].meta != self.snapshot:
+            end -= 1
+        return self.received[:end], self.received[end:]

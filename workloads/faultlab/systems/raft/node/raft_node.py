@@ -380,11 +380,12 @@ class RaftNode:
         entries, and confirms or fails its reads.
         """
         if ready.received:
-            self.snapshots.receive(ready.received)
-            self._must_sync = True
-        if ready.snapshot is not None:
-            moment("snapshotReceived")
-            self.snapshots.install(ready.snapshot, self._on_snapshot_loaded)
+            earlier, later = ready.split_received()
+            self.snapshots.receive(earlier)
+            if ready.snapshot is not None:
+                moment("snapshotReceived")
+                self.snapshots.install(ready.snapshot, self._on_snapshot_loaded)
+            self.snapshots.receive(later)
             self._must_sync = True
         if ready.entries:
             self._storage.add_entries(ready.entries)

@@ -149,3 +149,10 @@ def test_damage_right_after_a_restart_spares_the_group_that_recovery_wrote_again
     assert [action.kind for action in restart_and_damage] == ["crash", "crash", "damage"]
 
     assert simulate(54942184, plan=restart_and_damage).violation is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [593658584, 593659468])
+def test_a_complete_snapshot_is_installed_before_the_next_one_begins(seed: int) -> None:
+    """In these runs, one Ready has the last chunk of a snapshot and the first chunk of a later one."""
+    assert simulate(seed).violation is None
