@@ -15,6 +15,7 @@ from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
 from faultlab_cli.compose import images
 from faultlab_cli.compose.egress import DEFENCES, EgressWatch, build_egress_policy
+from faultlab_cli.compose.folders import find_folders
 from faultlab_cli.compose.front import choose_front, list_candidates
 from faultlab_cli.compose.names import to_label
 from faultlab_cli.compose.project import ComposeOptions, read_project
@@ -47,8 +48,9 @@ class Copy:
         self._candidates = list_candidates(self._project, service)
         self._kind_cluster = None
         self._world = contexts.to_cluster_world(target.world)
+        self._folders = {}
         if target.is_embedded:
-            images.find_folders(self._project)
+            self._folders = find_folders(self._project)
         else:
             kube = contexts.connect_existing(self._world, target.kubeconfig, target.context)
             self._kind_cluster = images.find_kind_cluster(self._project, kube)
@@ -110,7 +112,7 @@ class Copy:
                 kube.apply(policy, namespace)
             built = {}
             if target.is_embedded:
-                built = images.provide_embedded(project, namespace, cleanup, console)
+                built = images.provide_embedded(project, self._folders, namespace, cleanup, console)
             elif self._kind_cluster:
                 built = images.provide_on_kind(project, self._kind_cluster, console)
             if keep:

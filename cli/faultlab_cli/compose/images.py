@@ -27,7 +27,7 @@ from faultlab_cli.images import (
     warn_of_substitution,
 )
 from faultlab_cli.lab import get_home
-from faultlab_embedded.images.errors import ImageError, UnknownImage
+from faultlab_embedded.images.errors import ImageError
 
 if TYPE_CHECKING:
     from faultlab_embedded.images.folders.registry import Folder
@@ -36,49 +36,11 @@ REPOSITORY: Final = "localhost/faultlab-compose"
 """No node looks for such an image in a public registry."""
 
 
-def find_folders(project: Project) -> dict[str, "Folder"]:
-    """Returns what the embedded world has to build, by service. Raises CliError for images that need kind."""
-    folders = {}
-    problems = []
-    with open_resolver() as resolver:
-        from faultlab_embedded.images.folders import indexes, recipe
-        from faultlab_embedded.images.folders.registry import Folder
-
-        for name, service in project.services.items():
-            image = problem = get_image(project, name)
-            if (build := service.get("build")) and "dockerfile_inline" not in build:
-                folder = Folder(
-                    build["context"],
-                    os.path.join(build["context"], build.get("dockerfile", "Dockerfile")),
-                    build.get("target", ""),
-                    _get_arguments(build),
-                    pip_variables=indexes.read_shell_variables(),
-                )
-                try:
-                    _add_volumes(service, recipe.read(image, folder).volumes)
-                    folders[name] = folder
-                    continue
-                except ImageError as error:
-                    problem = build_masker(folder.build_args).mask(str(error))
-            try:
-                if not resolver.folders.find(image):
-                    resolver.find_program(image)
-            except UnknownImage:
-                problems.append(f"\n  {name}: {problem}")
-    if problems:
-        raise CliError(
-            f"the embedded world cannot run these images:{''.join(problems)}\nUse a kind cluster "
-            "(--context kind-faultlab), or leave services out with --without"
-        )
-    return folders
-
-
 def provide_embedded(
-    project: Project, namespace: str, cleanup: ExitStack, console: Console
+    project: Project, folders: dict[str, "Folder"], namespace: str, cleanup: ExitStack, console: Console
 ) -> dict[str, str]:
     """Builds and fetches the images, and returns the built ones by service. `cleanup` unregisters them."""
     images = {}
-    folders = find_folders(project)
     with open_resolver() as resolver:
 
         def unregister(image: str) -> None:
@@ -133,7 +95,7 @@ def provide_on_kind(project: Project, cluster: str, console: Console) -> dict[st
         if inspection.returncode:
             continue  # The nodes pull it.
         config = json.loads(inspection.stdout)[0].get("Config") or {}
-        _add_volumes(service, config.get("Volumes") or ())
+        add_image_volumes(service, config.get("Volumes") or ())
         check = service.setdefault("healthcheck", {})
         if "test" not in check and config.get("Healthcheck"):
             check |= {"test": config["Healthcheck"].get("Test"), "is_from_image": True}
@@ -149,7 +111,7 @@ def provide_on_kind(project: Project, cluster: str, console: Console) -> dict[st
 
 def _build(name: str, build: Document, console: Console) -> str:
     """Runs `docker build`, and returns a tag that changes with the image. Raises CliError."""
-    arguments = _get_arguments(build)
+    arguments = get_build_arguments(build)
     masker = build_masker(arguments)
     with tempfile.TemporaryDirectory() as folder:
         id_file = Path(folder, "id")
@@ -186,11 +148,11 @@ def _build(name: str, build: Document, console: Console) -> str:
     return image
 
 
-def _get_arguments(build: Document) -> dict[str, str]:
+def get_build_arguments(build: Document) -> dict[str, str]:
     return {name: value for name, value in build.get("args", {}).items() if value is not None}
 
 
-def _add_volumes(service: Document, paths: Sequence[str]) -> None:
+def add_image_volumes(service: Document, paths: Sequence[str]) -> None:
     """Adds an anonymous volume for each `VOLUME` of the image. The service's own mounts replace them."""
     service["volumes"] = [
         *({"type": "volume", "target": path} for path in paths),
