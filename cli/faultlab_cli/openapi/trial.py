@@ -6,7 +6,7 @@ The result has no id or account of the trial. It only says which response suppli
 import contextlib
 import re
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
 import httpx
@@ -31,7 +31,15 @@ WORKER_WAIT_S: Final = 5
 class Trial:
     """The trial of one document. Only `run` sends requests."""
 
-    def __init__(self, document: ApiDocument, headers: Mapping[str, str], *, allows_writes: bool) -> None:
+    def __init__(
+        self,
+        document: ApiDocument,
+        headers: Mapping[str, str],
+        *,
+        allows_writes: bool,
+        is_isolated: bool = False,
+        actions: Collection[str] = (),
+    ) -> None:
         self.document = document
         self.calls: list[Call] = []
         self.login: Login | None = None
@@ -39,6 +47,8 @@ class Trial:
         """The reason or the HTTP status, by the operation's name."""
         self.succeeded: set[str] = set()
         """The operations that got a 2xx at least once."""
+        self.server_errors: dict[str, int] = {}
+        """The 5xx status of each operation that got one and never a 2xx. Sign-ups and logins count too."""
         self._operations: list[Operation] = []
         # Parents come before their children. A read comes before the writes beside it, because it must also
         # work on an empty copy.
@@ -96,8 +106,11 @@ class Trial:
         response = self._service.request(method, path, **options)
         if response.is_success:
             self.succeeded.add(f"{method} {name}")
+            self.server_errors.pop(f"{method} {name}", None)
             if time.monotonic() - started < SLOW_S:
                 self._fast.add(f"{method} {name}")
+        elif response.is_server_error and f"{method} {name}" not in self.succeeded:
+            self.server_errors[f"{method} {name}"] = response.status_code
         return response
 
     def _send(self, call: Call, client: Client | None = None) -> httpx.Response:
