@@ -146,7 +146,7 @@ def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Con
         raise CliError(masker.mask(str(error), "prose")) from error
     warn_of_substitution(built.python.substitution, console)
     for skipped in built.stage.skipped:
-        warn_of_substitution(f"{name} was built without {masker.mask(skipped)}", console)
+        warn_of_substitution(f"{name} was built without {masker.mask(str(skipped))}", console)
     return built
 
 

@@ -200,7 +200,7 @@ def _describe_skipped(name: str, stage: Stage) -> str:
     """Lists the skipped parts of the Dockerfile in one line, up to _MAX_SKIPPED_SHOWN of them."""
     shown, rest = stage.skipped[:_MAX_SKIPPED_SHOWN], stage.skipped[_MAX_SKIPPED_SHOWN:]
     more = [f"and {len(rest)} more, which `faultlab images pull {name}` lists"] if rest else []
-    return "; ".join([*shown, *more])
+    return "; ".join([*map(str, shown), *more])
 
 
 def _read_machine_sources(folder: Folder) -> list[Option]:

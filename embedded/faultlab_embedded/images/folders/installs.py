@@ -69,7 +69,7 @@ def add_uninstall(shell: Shell, arguments: Sequence[str]) -> bool:
     ]
     if "pip" in names or not all(re.fullmatch(r"\w[\w.-]*", name) for name in names):
         return False
-    shell.stage.uninstalls |= dict.fromkeys(names, shell.location)
+    shell.stage.uninstalls |= dict.fromkeys(names, shell.line)
     return True
 
 

@@ -34,11 +34,10 @@ from faultlab_embedded.images.folders.files import (
     to_absolute,
 )
 from faultlab_embedded.images.folders.registry import Folder
-from faultlab_embedded.images.folders.shell import Shell
-from faultlab_embedded.images.folders.stage import Install, Stage
+from faultlab_embedded.images.folders.shell import REQUIREMENTS, Shell
+from faultlab_embedded.images.folders.stage import Install, Provides, SkippedStep, Stage
 from faultlab_embedded.images.versions import get_tag, normalize, parse
 
-REQUIREMENTS = "requirements.txt"
 _MAX_DOCKERFILE_BYTES = 1 << 18
 _MAX_HINTS_SHOWN = 4
 _NOT_FOR_KUBERNETES = ("EXPOSE", "LABEL", "MAINTAINER", "HEALTHCHECK")
@@ -227,7 +226,7 @@ class _DockerfileInterpreter:
         may_lack_packages = stage.skipped and not any(install.files for install in stage.installs)
         if (may_lack_packages or not has_dockerfile) and self._context.find_matching(REQUIREMENTS):
             self._install_requirements(has_dockerfile=has_dockerfile)
-        stage.skipped += [f"RUN pip uninstall ({location})" for location in stage.uninstalls.values()]
+        stage.skipped += [SkippedStep("RUN pip uninstall", line) for line in stage.uninstalls.values()]
         ignored = [name for name in self._build_args if name not in self._declared]
         unused = [
             f"--build-arg {name}, for which there is no ARG"
@@ -238,7 +237,8 @@ class _DockerfileInterpreter:
             install._replace(index_hints=(*install.index_hints, *unused)) for install in stage.installs
         ]
         stage.skipped += [
-            f"the link {path}, which leads to no file of the folder" for path in self._context.skipped_links
+            SkippedStep(f"the link {path}, which leads to no file of the folder")
+            for path in self._context.skipped_links
         ]
         stage.skipped = list(dict.fromkeys(stage.skipped))
         return stage
@@ -254,9 +254,9 @@ class _DockerfileInterpreter:
         if not instruction.text:
             raise ValueError(f"{keyword} needs an argument")
 
-    def _skip(self, description: str, instruction: Instruction) -> None:
+    def _skip(self, description: str, instruction: Instruction, provides: Provides = "files") -> None:
         """Records that the build leaves out the described part, with the instruction's line number."""
-        self._stage.skipped.append(f"{description} (line {instruction.line})")
+        self._stage.skipped.append(SkippedStep(description, instruction.line, provides))
 
     def _skip_and_search(self, description: str, instruction: Instruction) -> None:
         """Skips an instruction that may bring pip settings along, and searches it for index hints."""
@@ -276,7 +276,7 @@ class _DockerfileInterpreter:
         Without a Dockerfile, the install uses the folder's pip.conf if there is one.
         """
         stage = self._stage
-        shell = Shell(stage, REQUIREMENTS, "/", stage.variables, stage.missing)
+        shell = Shell(stage, 0, "/", stage.variables, stage.missing)
         if not has_dockerfile and self._context.find_matching("pip.conf"):
             shell.variables["PIP_CONFIG_FILE"] = "/app/pip.conf"
         installs.add_fallback_install(shell, self._context.find_matching, REQUIREMENTS)
@@ -295,7 +295,7 @@ class _DockerfileInterpreter:
         else:
             version = re.search(r"python-?(3\.\d+)", base)
             self._stage = Stage(python=version[1] if version else "", base=base)
-            self._skip(f"FROM {base}", instruction)
+            self._skip(f"FROM {base}", instruction, "programs")
         for path in base_image.list_directories(self._stage.python):
             self._stage.add_directory(path)
         self._renamed = {}
@@ -351,7 +351,7 @@ class _DockerfileInterpreter:
         script = instruction.text if words is None else shlex.join(words)
         if instruction.heredoc is not None and re.fullmatch(r"<<\S+", script):
             script = instruction.heredoc
-        shell = Shell(stage, f"line {instruction.line}", stage.working_dir, stage.variables, stage.missing)
+        shell = Shell(stage, instruction.line, stage.working_dir, stage.variables, stage.missing)
         if script != instruction.heredoc:
             shell.heredoc = instruction.heredoc or ""
         for option, value in instruction.options:
@@ -359,7 +359,7 @@ class _DockerfileInterpreter:
                 settings = dockerfile.expand_word(value, stage.variables).split(",")
                 self._mount(shell, dict(setting.partition("=")[::2] for setting in settings))
         if skipped := commands.apply_script(shell, script):
-            self._skip(f"RUN {', '.join(skipped)}", instruction)
+            self._skip(f"RUN {', '.join(skipped)}", instruction, _guess_provides(script))
 
     def _mount(self, shell: Shell, mount: Mapping[str, str]) -> None:
         """Applies one `--mount` option of a RUN instruction to its shell.
@@ -499,6 +499,15 @@ class _DockerfileInterpreter:
             )
             stage.written_configs[destination] = origin.written_configs[source.rstrip("/") + path]
         return find_matching(origin.files, source)
+
+
+def _guess_provides(script: str) -> Provides:
+    """Returns what the image may lack if a part of this RUN script is skipped."""
+    if re.search(r"\b(apt|apt-get|apk|dnf|microdnf|yum)\s[^&;]*\b(install|add)\b", script):
+        return "programs"
+    if re.search(r"\b(pip[\d.]*|uv|poetry|pdm|pipenv|conda|setup\.py)\s[^&;]*\b(install|sync)\b", script):
+        return "python_packages"
+    return "files"
 
 
 def _make_executable(tree: Tree) -> Tree:

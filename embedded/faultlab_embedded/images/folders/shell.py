@@ -9,14 +9,16 @@ from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.missing_arguments import Missing
 from faultlab_embedded.images.folders.stage import Stage
 
+REQUIREMENTS = "requirements.txt"
+
 
 @dataclass
 class Shell:
     """The directory, variables and files that are visible while one RUN line is interpreted."""
 
     stage: Stage
-    location: str
-    """The location in the Dockerfile for messages, such as `line 4`."""
+    line: int
+    """The line in the Dockerfile, or 0 for the install of a folder's requirements file."""
     directory: str
     variables: dict[str, str]
     missing: Missing
@@ -26,6 +28,11 @@ class Shell:
     secret_files: list[str] = field(default_factory=list)
     unknown_variables: set[str] = field(default_factory=set)
     """The variables that get their value from a secret, or from a skipped command."""
+
+    @property
+    def location(self) -> str:
+        """The location for messages, such as `line 4`."""
+        return f"line {self.line}" if self.line else REQUIREMENTS
 
     @property
     def files(self) -> Tree:

@@ -3,7 +3,7 @@
 import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from faultlab_embedded.images.folders import indexes
 from faultlab_embedded.images.folders.files import Tree, get_subtree, to_absolute
@@ -32,6 +32,23 @@ class Install(NamedTuple):
     """The packages to remove first."""
 
 
+Provides = Literal["programs", "python_packages", "files"]
+"""What an image may lack without a step. `programs` includes system libraries."""
+
+
+class SkippedStep(NamedTuple):
+    """A part of a Dockerfile that a real build would execute, and the embedded world does not."""
+
+    description: str
+    """Such as `RUN apt-get update, apt-get install`. It has no arguments, which may be passwords."""
+    line: int = 0
+    """The line in the Dockerfile, or 0 if the step has none."""
+    provides: Provides = "files"
+
+    def __str__(self) -> str:
+        return f"{self.description} (line {self.line})" if self.line else self.description
+
+
 @dataclass
 class Stage:
     """The files, installs and settings that a Dockerfile's stage has accumulated."""
@@ -56,8 +73,7 @@ class Stage:
     uids: dict[str, int] = field(default_factory=lambda: {"root": 0, "nobody": 65534})
     stop_signal: str = "SIGTERM"
     volumes: list[str] = field(default_factory=list)
-    skipped: list[str] = field(default_factory=list)
-    """The steps of a real build that were skipped, such as `RUN apt-get install (line 4)`."""
+    skipped: list[SkippedStep] = field(default_factory=list)
     directories: set[str] = field(default_factory=set)
     """Directories that a real build has besides `files`, such as /opt.
 
@@ -72,7 +88,7 @@ class Stage:
     earlier_sources: list[tuple[Option, ...]] = field(default_factory=list)
     """The index options of commands that built wheels or were skipped, for the installs that replace them."""
     makes_wheels: bool = False
-    uninstalls: dict[str, str] = field(default_factory=dict)
+    uninstalls: dict[str, int] = field(default_factory=dict)
     """The packages to remove before the next install, each with the line that says so."""
     skipped_uninstall: str = ""
     """The line of a `pip uninstall` that was skipped."""

@@ -201,7 +201,7 @@ def test_what_is_not_copied(tmp_path: Path) -> None:
     stage = read(tmp_path, APP)
     kept = ("requirements.txt", "shop/main.py", "shop/a.sh", "data/keep.csv", "link.py")
     assert copied(stage) == {f"/app/{name}" for name in kept}
-    assert [line.split()[2] for line in stage.skipped] == ["out,", "shop/circle,"]
+    assert [str(step).split()[2] for step in stage.skipped] == ["out,", "shop/circle,"]
 
 
 @pytest.mark.parametrize(
@@ -288,7 +288,10 @@ def test_what_is_left_out_is_named_and_the_requirements_stand_in(
     tmp_path: Path, lines: str, named: str
 ) -> None:
     stage = read(tmp_path, APP + lines)
-    assert (stage.skipped, [install.arguments for install in stage.installs]) == ([named], [LISTED])
+    assert (list(map(str, stage.skipped)), [install.arguments for install in stage.installs]) == (
+        [named],
+        [LISTED],
+    )
 
 
 @pytest.mark.parametrize(

@@ -211,7 +211,7 @@ def test_only_the_conditional_part_of_a_run_is_left_out(tmp_path: Path, conditio
     stage = recipe.read("shop:1", prepare(tmp_path, lines, {}))
     assert [install.arguments for install in stage.installs] == [("-r", "./requirements.txt"), ("last",)]
     (skipped,) = stage.skipped
-    assert "conditional pip install" in skipped
+    assert "conditional pip install" in skipped.description
 
 
 @pytest.mark.parametrize("command", ["exit 0", "cd other"])
