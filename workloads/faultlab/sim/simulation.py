@@ -172,13 +172,18 @@ class Simulation(Generic[NodeT]):
     def on_disk_failure(self, process: Process[Any], error: OSError) -> None:
         """Records a failed disk job and its coverage mark, ends the process, and calls `on_ended`.
 
-        Does nothing if the process has already ended.
+        Does nothing if the process has already ended. An error that no fault explains is a violation.
         """
         if process.ended:
             return
         name = process.machine.name
+        failure = process.machine.files.failure
+        if failure is None:
+            self.end_process(name, power=False, reason=repr(error))
+            self.report_violation(process.id, f"member broken: {error!r}")
+            return
         self.recorder.record("disk", name, text=str(error))
-        self.marks.reach(self.machines[name].files.failure)
+        self.marks.reach(failure)
         self.end_process(name, power=False, reason=str(error))
         self.on_ended(name)
 

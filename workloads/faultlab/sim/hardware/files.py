@@ -193,8 +193,8 @@ class SimFiles:
         """The number of upcoming syncs that fail with EIO and lose their data."""
         self.is_losing_power = False
         """Whether the next sync raises PowerCut."""
-        self.failure = ""
-        """The coverage mark for the most recent injected failure."""
+        self.failure: str | None = None
+        """The coverage mark for the most recent failure that was injected into the running process."""
 
     # The storage's interface.
 

@@ -153,6 +153,7 @@ class Machine(Generic[NodeT]):
         if power:
             self.files.lose_power()
         self.files.release_locks()
+        self.files.failure = None
 
 
 class Process(Generic[NodeT]):

@@ -22,7 +22,9 @@ def explain_not_ready(node: ShardNode) -> str | None:
     if not leaderless:
         return None
     reason = f"it knows no leader for {len(leaderless)} of its shards"
-    unreachable = {name for group in leaderless for name in node.maps.list_unreachable(group)}
+    unreachable: set[str] = set()
+    for group in leaderless:
+        unreachable.update(node.maps.list_unreachable(group))
     if unreachable:
         reason += f", and cannot reach {join_names(sorted(unreachable), limit=3)}"
     return reason
