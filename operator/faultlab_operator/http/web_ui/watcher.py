@@ -26,6 +26,7 @@ from faultlab_operator.replay.view_model import format_id, parse_unix_ms, pick_r
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.sharding.status import OVERLOADED
 
 log = logging.getLogger(__name__)
 
@@ -144,26 +145,52 @@ class LabWatcher:
             self._failed = True
 
     def _on_object_changed(self, key: Key, before: Object | None, after: Object | None) -> None:
-        """Requests a refresh if the object's kind is watched, and adds a Scenario's new warnings and the
-        recovery of a fault's targets to the journal.
+        """Requests a refresh if the object's kind is watched, and adds noteworthy changes of its status to
+        the journal.
         """
         if key.kind in _WATCHED_KINDS:
             self._changed.set()
-        if key.kind in FAULTS and before is not None and after is not None:
-            self._mark_recovery(key, before, after)
-        if key.kind == "Scenario" and before is not None and after is not None:
+        if before is None or after is None:
+            return
+        if key.kind in FAULTS:
+            system = (after["spec"].get("selector") or {}).get("system")
+            subject = Key(system["kind"], key.namespace, system["name"]) if system else key
+            self._mark_condition(subject, before, after, RECOVERED, noteworthy="False")
+        elif key.kind in SYSTEMS:
+            self._mark_condition(key, before, after, OVERLOADED, noteworthy="True")
+        elif key.kind == "LoadTest":
+            self._mark_load(key, before, after)
+        elif key.kind == "Scenario":
             now_ms, old_warnings = self._now_ms(), _get_warnings(before)
             for warning in _get_warnings(after):
                 if warning not in old_warnings:
                     self._journal.add(Mark(now_ms, "Warning", warning, of=after["metadata"]["uid"]), now_ms)
 
-    def _mark_recovery(self, key: Key, before: Object, after: Object) -> None:
-        """Adds a mark to the journal when a fault reports that a target is down, and when that is over."""
-        old, new = get_condition(before, RECOVERED), get_condition(after, RECOVERED)
-        if (old.get("status") == "False") != (new.get("status") == "False") and new:
-            system = (after["spec"].get("selector") or {}).get("system")
-            of = format_id(Key(system["kind"], key.namespace, system["name"]) if system else key)
-            self._journal.add(Mark(self._now_ms(), new["reason"], new["message"], of=of), self._now_ms())
+    def _mark_condition(
+        self, subject: Key, before: Object, after: Object, kind: str, *, noteworthy: str
+    ) -> None:
+        """Adds a mark to the journal when a condition enters or leaves its `noteworthy` status."""
+        old = get_condition(before, kind)
+        new = get_condition(after, kind)
+        if new and (old.get("status") == noteworthy) != (new["status"] == noteworthy):
+            self._add_mark(subject, new["reason"], new["message"])
+
+    def _mark_load(self, key: Key, before: Object, after: Object) -> None:
+        """Adds a mark to the journal when a standing load gets a new pod or ends, since its chart dips."""
+        old = before.get("status") or {}
+        new = after.get("status") or {}
+        if new.get("restarts") is None:  # Only a standing load counts its restarts.
+            return
+        reference = after["spec"]["system"]
+        system = Key(reference["kind"], key.namespace, reference["name"])
+        if new["restarts"] > (old.get("restarts") or 0):
+            self._add_mark(system, "LoadRestarted", f"the load {key.name} continues in a new pod")
+        elif new["phase"] != old.get("phase") and new["phase"] in ("Stopped", "Finished", "Failed"):
+            self._add_mark(system, "LoadEnded", f"the load {key.name} has {new['phase'].lower()}")
+
+    def _add_mark(self, subject: Key, event: str, message: str) -> None:
+        now_ms = self._now_ms()
+        self._journal.add(Mark(now_ms, event, message, of=format_id(subject)), now_ms)
 
     def _update_subscriptions(self, systems: frozenset[Key]) -> None:
         """Subscribes to the member events of exactly these systems, and drops others' alarm counts."""

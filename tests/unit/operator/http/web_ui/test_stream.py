@@ -117,6 +117,38 @@ async def test_a_target_that_stays_down_and_its_return_are_marks(
         assert [mark.message for mark in marks] == ["targetdown", "targetsback"]
 
 
+async def test_an_overload_and_its_end_are_marks(page: aiohttp.ClientSession, lab: Room) -> None:
+    async with page.get("/v1/lab/stream") as answer:
+        updates = changes(answer)
+        await first(updates, Lab)
+        for version, status in enumerate(("False", "False", "True", "True", "False")):
+            condition = {"type": "Overloaded", "status": status, "reason": "Load", "message": str(version)}
+            metadata = {"name": "hot", "namespace": "lab", "uid": "s", "resourceVersion": str(version)}
+            store = {"kind": "ShardedStore", "metadata": metadata, "spec": {}}
+            lab.cache.put(store | {"status": {"conditions": [condition]}})
+        marks = [await first(updates, Mark, of="ShardedStore/lab/hot") for _ in range(2)]
+        assert [mark.message for mark in marks] == ["2", "4"]
+
+
+async def test_the_restart_and_the_stop_of_a_standing_load_are_marks(
+    page: aiohttp.ClientSession, lab: Room
+) -> None:
+    states = [("Starting", 0), ("Running", 0), ("Starting", 1), ("Running", 1), ("Stopped", 1)]
+    async with page.get("/v1/lab/stream") as answer:
+        updates = changes(answer)
+        await first(updates, Lab)
+        for version, (phase, restarts) in enumerate(states):
+            metadata = {"name": "users", "namespace": "lab", "uid": "l", "resourceVersion": str(version)}
+            spec = {"system": {"kind": "RaftCluster", "name": "demo"}}
+            status = {"phase": phase, "restarts": restarts}
+            lab.cache.put({"kind": "LoadTest", "metadata": metadata, "spec": spec, "status": status})
+        marks = [await first(updates, Mark, of="RaftCluster/lab/demo") for _ in range(2)]
+        assert [mark.message for mark in marks] == [
+            "the load users continues in a new pod",
+            "the load users has stopped",
+        ]
+
+
 async def test_it_begins_with_the_lab_and_reports_what_changes(
     page: aiohttp.ClientSession, lab: Room
 ) -> None:
