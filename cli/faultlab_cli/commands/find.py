@@ -104,6 +104,22 @@ def find(
         bool,
         typer.Option("--allow-writes", help="Let the generated load create objects, and audit them."),
     ] = False,
+    paths: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--path",
+            metavar="PATH",
+            help="A further page for the generated load, such as /admin/login/. May be repeated.",
+        ),
+    ] = None,
+    actions: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--send",
+            metavar="'POST PATH'",
+            help="Let the generated load send this POST, although it is no create. May be repeated.",
+        ),
+    ] = None,
     headers: Headers = None,
     locustfile: Locustfile = None,
     client: Client = None,
@@ -181,6 +197,8 @@ def find(
         open_page=open_page,
         openapi=openapi,
         allows_writes=allow_writes,
+        paths=paths or (),
+        actions=actions or (),
         headers=headers or (),
     )
     if is_compose_file(Path(subject)):

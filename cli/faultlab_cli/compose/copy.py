@@ -20,7 +20,7 @@ from faultlab_cli.compose.front import choose_front, list_candidates
 from faultlab_cli.compose.names import to_label
 from faultlab_cli.compose.project import ComposeOptions, read_project
 from faultlab_cli.compose.startup import Startup
-from faultlab_cli.compose.translation import Translation
+from faultlab_cli.compose.translation import PUBLISHED_SUFFIX, Translation
 from faultlab_cli.compose.volumes import build_manifest
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.runner import RunTarget
@@ -130,6 +130,17 @@ class Copy:
             if not self._options.allows_outside:
                 cleanup.enter_context(EgressWatch(OperatorPod(kube, target.lab_namespace), namespace).run())
             yield namespace, front
+
+    def build_host_header(self, front: str) -> str:
+        """Returns the `Host` that a browser sends to the SERVICE:PORT that `start` has yielded."""
+        label, _, port = front.partition(":")
+        for name, service in self._project.services.items():
+            if to_label(name) + PUBLISHED_SUFFIX == label:
+                for entry in service.get("ports", ()):
+                    if entry["target"] == int(port) and entry.get("published", "0") != "0":
+                        first, _, _ = entry["published"].partition("-")  # It may be a range.
+                        return f"localhost:{first}".removesuffix(":80")
+        return f"localhost:{port}".removesuffix(":80")
 
     def _create_namespace(self, kube: Kube) -> Document:
         """Creates the namespace of `-n`, or else the first free one. An existing one is never used."""

@@ -55,6 +55,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
                     argument=namespace,
                     service=service,
                     out=folder,
+                    host_header=copy.build_host_header(service),
                     is_copy=True,
                     repeat_options=options.arguments,
                 ).execute()

@@ -44,7 +44,13 @@ from faultlab_cli.find.subject import (
 )
 from faultlab_cli.find.summary import format_clock
 from faultlab_cli.images import prefetch
-from faultlab_cli.openapi.generator import LoadGenerator, parse_headers, supply_headers
+from faultlab_cli.openapi.generator import (
+    LoadGenerator,
+    LoadOptions,
+    check_page,
+    parse_headers,
+    supply_headers,
+)
 from faultlab_cli.options import World
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder
@@ -59,6 +65,7 @@ from faultlab_operator.resources.duration import Duration
 
 MIN_BUDGET: Final = Duration("30s")
 MAX_BUDGET: Final = Duration("24h")
+_LOAD_OPTIONS: Final = "--openapi, --path, --allow-writes and --header"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,6 +96,12 @@ class FindCommand:
     allows_writes: bool = False
     headers: Sequence[str] = ()
     """The headers that a generated load sends, each as `NAME: VALUE`."""
+    paths: Sequence[str] = ()
+    """Further pages for a generated load."""
+    actions: Sequence[str] = ()
+    """The POSTs that a generated load may send although they are no creates, each as `POST PATH`."""
+    host_header: str | None = None
+    """The `Host` that a generated load sends, if it is not the Service's address."""
     is_copy: bool = False
     """Whether this call created the namespace, and so may destroy its data."""
     repeat_options: Sequence[str] = ()
@@ -108,9 +121,7 @@ class FindCommand:
                 subject = replace(subject, search=connect_data_search(operator, subject.namespace))
             load_plan = []
             if generator := self._create_generator(kube, subject):
-                load_plan = generator.plan(
-                    self.openapi, allows_writes=self.allows_writes, may_connect=allows_faults
-                )
+                load_plan = generator.plan(self.openapi, may_connect=allows_faults)
             if self.dry_run or not subject.is_disposable:
                 experiments = list_experiments(subject, None, allows_data_loss=self.allows_data_loss)
                 rule = subject.build_data_rule(allows_data_loss=self.allows_data_loss)
@@ -152,10 +163,14 @@ class FindCommand:
             raise CliError(
                 "--openapi: expected an existing file, or a path of the service such as /openapi.json"
             )
+        for path in self.paths:
+            check_page(path)
+        if not all(action.startswith("POST /") for action in self.actions):
+            raise CliError("--send: expected POST and a path, such as --send 'POST /jobs/{job_id}/retry'")
+        if self.actions and not self.allows_writes:
+            raise CliError("--send names a write: add --allow-writes")
         if self._list_load_options() and self.request.locustfile:
-            raise CliError(
-                "--openapi, --allow-writes and --header generate a load: leave them or --locustfile out"
-            )
+            raise CliError(f"{_LOAD_OPTIONS} generate a load: leave them or --locustfile out")
 
     def _describe_continuation(self, subject: Subject, earlier: Results) -> str:
         """Says what a real call would do with the earlier search."""
@@ -174,6 +189,8 @@ class FindCommand:
             options.append(f"--openapi {self.openapi}")
         if self.allows_writes:
             options.append("--allow-writes")
+        options += [f"--path {path}" for path in self.paths]
+        options += [f"--send {action}" for action in self.actions]
         return options
 
     def _create_generator(self, kube: Kube, subject: Subject) -> LoadGenerator | None:
@@ -181,14 +198,24 @@ class FindCommand:
         if subject.port is None or subject.system.get("speaks") != "http" or subject.load.get("locustfile"):
             if self._list_load_options():
                 raise CliError(
-                    "--openapi, --allow-writes and --header generate a load for an HTTP service in a "
-                    "namespace or a Compose file: leave them out with a Locust file, a Scenario or a store"
+                    f"{_LOAD_OPTIONS} generate a load for an HTTP service in a namespace or a Compose "
+                    "file: leave them out with a Locust file, a Scenario or a store"
                 )
             return None
-        explores = self.is_copy or self.allows_writes or self.openapi is not None
+        explores = self.is_copy or self.allows_writes or self.openapi is not None or bool(self.paths)
         if self.headers and not explores:
-            raise CliError("--header is for a load from an OpenAPI document: add --openapi")
-        return LoadGenerator(kube, subject.namespace, subject.port, self.headers, explores=explores)
+            raise CliError("--header is for a generated load: add --openapi or --path")
+        options = LoadOptions(
+            explores=explores,
+            allows_writes=self.allows_writes,
+            headers=parse_headers(self.headers),
+            host_header=self.host_header,
+            paths=self.paths,
+            actions=self.actions,
+            is_copy=self.is_copy,
+            is_isolated=self.is_copy and self.target.is_embedded,
+        )
+        return LoadGenerator(kube, subject.namespace, subject.port, options)
 
     def _chooses_users(self, subject: Subject) -> bool:
         """Returns whether the user has left the number of a service's users to the search."""

@@ -4,14 +4,14 @@ import contextlib
 import os
 import re
 import secrets
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import httpx
 
 from faultlab.contract.labels import LOAD
-from faultlab.load.api_calls import Call
+from faultlab.load.api_calls import Call, Login
 from faultlab.text import join_names
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.kube import Kube
@@ -27,6 +27,31 @@ from faultlab_kube import parsing
 from faultlab_kube.errors import InputError
 from faultlab_kube.remote.client import PodName, RemoteError
 from faultlab_operator.common.readiness import is_pod_ready
+
+
+@dataclass(frozen=True, kw_only=True)
+class LoadOptions:
+    """What a generated load may do, and what it sends with each request."""
+
+    explores: bool
+    """Whether to look for a document and for pages. Otherwise only a `GET /` that is 404 is replaced."""
+    allows_writes: bool
+    headers: Mapping[str, str]
+    """The user's headers. Their values may be secrets."""
+    host_header: str | None
+    """Replaces the Service's address in `Host`. No connection is ever made to this host."""
+    paths: Sequence[str]
+    actions: Sequence[str]
+    is_copy: bool
+    is_isolated: bool
+    """Whether the service is a copy without a route to the outside."""
+
+
+def check_page(path: str) -> None:
+    """Raises CliError unless the value of `--path` is a plain path, with or without a query."""
+    route, _, query = path.partition("?")
+    if not (is_local_path(route) and re.fullmatch(r"[\w=&%+.,:/~-]{0,500}", query, re.ASCII)) or "{" in route:
+        raise CliError("--path: expected a path of the service without a host, such as /admin/login/")
 
 
 def parse_headers(options: Sequence[str]) -> dict[str, str]:
@@ -95,16 +120,14 @@ def supply_headers(
 
 
 class LoadGenerator:
-    """Generates the load for a port. Unless it `explores`, it only replaces a `GET /` that is 404."""
+    """Generates the load for a port."""
 
-    def __init__(
-        self, kube: Kube, namespace: str, port: ServicePort, headers: Sequence[str], *, explores: bool
-    ) -> None:
+    def __init__(self, kube: Kube, namespace: str, port: ServicePort, options: LoadOptions) -> None:
         self._kube = kube
         self._namespace = namespace
         self._port = port
-        self._explores = explores
-        self._headers = parse_headers(headers)
+        self._options = options
+        self._headers = options.headers
         self._trial: Trial | None = None
         self.notes: list[str] = []
         """What the load covers, for the summary."""
@@ -112,11 +135,13 @@ class LoadGenerator:
     @contextlib.contextmanager
     def _open_service(self) -> Iterator[Service]:
         with connect(self._kube, self._namespace, self._port) as client:
+            if self._options.host_header:
+                client.headers["Host"] = self._options.host_header
             yield Service(client, self._headers)
 
-    def plan(self, location: str | None, *, allows_writes: bool, may_connect: bool) -> list[str]:
+    def plan(self, location: str | None, *, may_connect: bool) -> list[str]:
         """Reads the document, and returns lines for the plan. Tries no operation. Raises CliError."""
-        if not self._explores:
+        if not self._options.explores:
             return [
                 "It only sends GET /, and writes nothing itself.",
                 "If / answers 404, it gets the probes' paths. --openapi makes a load from the service's API.",
@@ -139,7 +164,13 @@ class LoadGenerator:
                 "It has no OpenAPI document, so it only gets /, its links and the probes' paths.",
                 *map(escape_to_one_line, service.problems[:1]),
             ]
-        self._trial = Trial(document, self._headers, allows_writes=allows_writes)
+        self._trial = Trial(
+            document,
+            self._headers,
+            allows_writes=self._options.allows_writes,
+            is_isolated=self._options.is_isolated,
+            actions=self._options.actions,
+        )
         writes = self._trial.list_writes()
         effect = "these writes, whose objects and accounts remain:" if writes else "writes nothing itself."
         return [f"It tries the GET operations of {document.source}, and {effect}", *writes]
@@ -154,11 +185,11 @@ class LoadGenerator:
             for line in lines:
                 notify(line)
             if trial.calls:
-                return save_locustfile(render_locustfile(trial.calls, trial.login, self._headers), folder)
-        if not (self._explores or self._is_root_missing()):
+                return self._save(trial.calls, trial.login, folder)
+        if not (self._options.explores or self._is_root_missing()):
             return None
         with self._open_service() as service:
-            pages = service.find_pages(list_probe_paths(self._port))
+            pages = service.find_pages([*self._options.paths, *list_probe_paths(self._port)])
             status = service.fetch("/")[1].status_code
         advice = "Name the API's document with --openapi, or pass a load with --locustfile"
         if not pages:
@@ -171,9 +202,11 @@ class LoadGenerator:
             f"may use no dependency. {advice}."
         )
         notify(self.notes[-1])
-        return save_locustfile(
-            render_locustfile([Call(f"GET {page}") for page in pages], None, self._headers), folder
-        )
+        return self._save([Call(f"GET {page}") for page in pages], None, folder)
+
+    def _save(self, calls: Sequence[Call], login: Login | None, folder: Path) -> Path:
+        text = render_locustfile(calls, login, self._headers, self._options.host_header)
+        return save_locustfile(text, folder)
 
     def _is_root_missing(self) -> bool:
         """Returns whether `/` is seen to answer 404. The default load needs no right to forward ports."""

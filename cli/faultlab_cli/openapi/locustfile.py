@@ -14,12 +14,15 @@ def name_variables(headers: Iterable[str]) -> dict[str, str]:
     return {header: f"HEADER_{number}_TOKEN" for number, header in enumerate(headers, 1)}
 
 
-def render_locustfile(calls: Sequence[Call], login: Login | None, headers: Iterable[str]) -> str:
+def render_locustfile(
+    calls: Sequence[Call], login: Login | None, headers: Iterable[str], host_header: str | None = None
+) -> str:
     """Returns a Locust file that sends the calls, and audits the creates that have a reader."""
     template = files(__package__).joinpath("locustfile.py.j2").read_text("utf-8")
     return jinja2.Template(template, trim_blocks=True).render(
         calls=calls,
         login=login,
+        host_header=host_header,
         format_call=_format_call,
         variables=name_variables(headers),
         quote=ascii,

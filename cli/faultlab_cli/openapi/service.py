@@ -80,7 +80,8 @@ class Service:
                 response.status_code,
                 headers=response.headers,
                 content=bytes(content),
-                request=response.request,
+                # A cookie's Domain is compared with the host of this URL.
+                request=httpx.Request(method, f"http://{response.request.headers['Host']}/"),
             )
         return httpx.Response(NO_RESPONSE)
 

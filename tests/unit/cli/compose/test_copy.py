@@ -131,6 +131,21 @@ def test_the_search_runs_in_a_new_namespace_and_removes_only_that(cluster: Clust
     assert cluster.namespaces == {"compose-shop", "compose-shop-2"}
 
 
+@pytest.mark.parametrize(
+    ("published", "host"),
+    [
+        ("8001", "localhost:8001"),
+        ("8001-8009", "localhost:8001"),
+        ("80", "localhost"),
+        ("0", "localhost:5678"),
+    ],
+)
+def test_the_host_header_has_the_published_port(cluster: Cluster, published: str, host: str) -> None:
+    ports = [{"target": 22, "published": "2222"}, {"target": 5678, "published": published}]
+    find(my_web={"image": "web", "ports": ports})
+    assert cluster.searches[0].host_header == host
+
+
 def test_services_wait_for_their_dependencies(cluster: Cluster) -> None:
     find(
         web=WEB | {"depends_on": {"schema": {"condition": "service_completed_successfully"}}},

@@ -128,6 +128,10 @@ def test_in_a_copy_only_protected_workloads_are_not_the_labs_own(lab):
         (["--openapi", "/deep"], "levels deep"),
         (["--allow-writes", "--header", "canary"], "NAME: VALUE"),
         (["--header", "Key: canary"], "add --openapi"),
+        (["--path", "http://localhost:8000/canary"], "without a host"),
+        (["--path", "//localhost/canary"], "without a host"),
+        (["--allow-writes", "--send", "DELETE /notes"], "expected POST"),
+        (["--send", "POST /notes"], "add --allow-writes"),
     ],
 )
 def test_bad_options_are_explained(lab, options, message):
