@@ -40,7 +40,8 @@ def compose(
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=True, highlight=False, soft_wrap=True)
-    translation = Translation(read_project(ComposeOptions(file, overrides or (), without or ()), console))
+    project = read_project(ComposeOptions(file, overrides or (), without or ()), console)
+    translation = Translation(project, on_cluster=True)
     policies = [] if allow_outside else [build_egress_policy(DEFAULT_LAB_NAMESPACE)]
     typer.echo(translation.format_manifests(policies), nl=False)
     for note in translation.list_notes():

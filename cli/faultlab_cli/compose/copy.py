@@ -54,7 +54,7 @@ class Copy:
         else:
             kube = contexts.connect_existing(self._world, target.kubeconfig, target.context)
             self._kind_cluster = images.find_kind_cluster(self._project, kube)
-        self.translation = Translation(self._project)
+        self.translation = Translation(self._project, on_cluster=not target.is_embedded)
         self.policies = [] if options.allows_outside else [build_egress_policy(target.lab_namespace)]
         self.name = to_label(f"compose-{self._project.model['name']}")
 
@@ -123,7 +123,12 @@ class Copy:
                     lab.start(persist=True)
             path = f"/api/v1/namespaces/{target.lab_namespace}/pods"
             operator = kube.list_objects(path, params={"labelSelector": SELECTOR})[0]
-            self.translation = Translation(project, built, operator["spec"]["containers"][0]["image"])
+            planned = set(self.translation.list_notes())
+            lab_image = operator["spec"]["containers"][0]["image"]
+            self.translation = Translation(project, built, lab_image, on_cluster=not target.is_embedded)
+            for note in self.translation.list_notes():
+                if note not in planned:  # It comes from an image.
+                    self._print(note)
             startup = Startup(kube, namespace, self.translation, console)
             startup.run()
             front = choose_front(startup, self._candidates)

@@ -2,12 +2,14 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
+from string import Template
 from typing import TYPE_CHECKING, Final
 
 from rich.console import Console
@@ -17,6 +19,7 @@ from faultlab.text import join_names
 from faultlab_cli.cluster.kube import Document, Kube
 from faultlab_cli.compose.names import to_label, to_unique_label
 from faultlab_cli.compose.project import Project
+from faultlab_cli.compose.proxies import IMAGE_CONFIGURATION, IMAGE_PORTS, PROXY
 from faultlab_cli.compose.translation import get_image
 from faultlab_cli.errors import CliError
 from faultlab_cli.images import (
@@ -34,6 +37,10 @@ if TYPE_CHECKING:
 
 REPOSITORY: Final = "localhost/faultlab-compose"
 """No node looks for such an image in a public registry."""
+_READ_PROXY_CONFIGURATION: Final = (
+    "find /etc/nginx /usr/local/openresty/nginx/conf /opt/bitnami/nginx/conf /etc/haproxy "
+    "/usr/local/etc/haproxy -type f -exec cat {} + | head -c 1000000"
+)
 
 
 def provide_embedded(
@@ -79,50 +86,105 @@ def find_kind_cluster(project: Project, kube: Kube) -> str | None:
 def provide_on_kind(project: Project, cluster: str, console: Console) -> dict[str, str]:
     """Builds images, loads all that Docker has into the cluster, and returns the built ones by service.
 
-    Each service also gets the volumes and the health check that its image declares.
+    Each service also gets what its image declares, such as volumes and a health check. Raises CliError.
     """
     images: dict[str, str] = {}
     by_build: dict[str, str] = {}
     loaded = set()
+
+    def build_once(name: str, build: Document, dependents: tuple[str, ...] = ()) -> str:
+        if repr(build) not in by_build:
+            contexts = dict(build.get("additional_contexts", {}))
+            for key, source in contexts.items():
+                if (base := source.removeprefix("service:")) != source:
+                    if base not in project.builds or base in dependents:
+                        raise CliError(f"the build of {name} needs {base}, which cannot be built before it")
+                    image = build_once(base, project.builds[base], (*dependents, name))
+                    contexts[key] = f"docker-image://{image}"
+            console.print(f"Building {name}")
+            label = to_label(f"{project.model['name']}-{name}")
+            by_build[repr(build)] = _build(label, build | {"additional_contexts": contexts}, console)
+        return by_build[repr(build)]
+
     for name, service in project.services.items():
         if build := service.get("build"):
-            if repr(build) not in by_build:
-                console.print(f"Building {name}")
-                by_build[repr(build)] = _build(to_label(f"{project.model['name']}-{name}"), build, console)
-            images[name] = by_build[repr(build)]
+            images[name] = build_once(name, build)
         image = images.get(name) or service["image"]
-        inspection = subprocess.run(["docker", "image", "inspect", "--", image], capture_output=True)
-        if inspection.returncode:
+        if not (details := _inspect(image)):
             continue  # The nodes pull it.
-        config = json.loads(inspection.stdout)[0].get("Config") or {}
-        add_image_volumes(service, config.get("Volumes") or ())
-        check = service.setdefault("healthcheck", {})
-        if "test" not in check and config.get("Healthcheck"):
-            check |= {"test": config["Healthcheck"].get("Test"), "is_from_image": True}
+        _add_image_settings(service, image, details.get("Config") or {})
         if image not in loaded:
             loaded.add(image)
             console.print(f"Loading {image} into the cluster", highlight=False, soft_wrap=True)
-            command = ["kind", "load", "docker-image", "--name", cluster, image]
-            process = subprocess.run(command, capture_output=True, text=True)
-            if process.returncode and build:  # The nodes can still pull any other image.
-                raise CliError(f"kind could not load {image}: {process.stderr[-1000:]}")
+            if problem := _load(image, details, cluster):
+                message = f"kind could not load {image}: {problem}"
+                if build:
+                    raise CliError(message)
+                message += "\nThe nodes pull it instead, without your login, and may get another version."
+                console.print(f"Warning: {message}", highlight=False, soft_wrap=True)
     return images
+
+
+def _run(*command: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace")
+
+
+def _inspect(image: str) -> Document | None:
+    """Returns Docker's description of an image, or None if it does not have the image."""
+    process = _run("docker", "image", "inspect", "--", image)
+    return None if process.returncode else json.loads(process.stdout)[0]
+
+
+def _add_image_settings(service: Document, image: str, config: Document) -> None:
+    """Gives the service its image's volumes, health check and ports, and a proxy's configuration."""
+    add_image_volumes(service, config.get("Volumes") or ())
+    check = service.setdefault("healthcheck", {})
+    if "test" not in check and config.get("Healthcheck"):
+        check |= {"test": config["Healthcheck"].get("Test"), "is_from_image": True}
+    service[IMAGE_PORTS] = list(map(int, re.findall(r"(\d+)/tcp", str(config.get("ExposedPorts")))))
+    if PROXY.search(
+        str([config.get("Entrypoint"), config.get("Cmd"), re.findall(r"\w+_VERSION", str(config.get("Env")))])
+    ):
+        options = ("--rm", "--network=none", "--no-healthcheck", "--entrypoint=sh")
+        text = _run("docker", "run", *options, "--", image, "-c", _READ_PROXY_CONFIGURATION).stdout
+        variables = dict(entry.partition("=")[::2] for entry in config.get("Env") or ())
+        service[IMAGE_CONFIGURATION] = Template(text).safe_substitute(
+            variables | service.get("environment", {})
+        )
+
+
+def _load(image: str, details: Document, cluster: str) -> str:
+    """Loads an image into the nodes. Returns kind's error, or "" for success."""
+    process = _run("kind", "load", "docker-image", "--name", cluster, image)
+    if process.returncode:
+        # With containerd's image store, a pulled image lists platforms whose layers Docker does not have.
+        platform = "/".join(filter(None, map(details.get, ("Os", "Architecture", "Variant"))))
+        with tempfile.TemporaryDirectory() as folder:
+            archive = os.path.join(folder, "image.tar")
+            saved = _run(
+                "docker", "image", "save", f"--platform={platform}", f"--output={archive}", "--", image
+            )
+            if not saved.returncode:
+                process = _run("kind", "load", "image-archive", "--name", cluster, archive)
+    return (process.stderr.strip()[-1000:] or "it failed") if process.returncode else ""
 
 
 def _build(name: str, build: Document, console: Console) -> str:
     """Runs `docker build`, and returns a tag that changes with the image. Raises CliError."""
     arguments = get_build_arguments(build)
     masker = build_masker(arguments)
+    # The id that --iidfile writes is not always one that Docker knows.
+    draft = f"{REPOSITORY}/{name}:draft-{os.getpid()}"
     with tempfile.TemporaryDirectory() as folder:
-        id_file = Path(folder, "id")
         dockerfile = Path(build.get("dockerfile", "Dockerfile"))
         if "dockerfile_inline" in build:
             dockerfile = Path(folder, "Dockerfile")
             dockerfile.write_text(build["dockerfile_inline"], "utf-8")
         elif os.path.isabs(build["context"]):  # Otherwise it is a URL.
             dockerfile = build["context"] / dockerfile
-        command = ["docker", "build", "--force-rm", f"--iidfile={id_file}", f"--file={dockerfile}"]
-        environment = dict(os.environ)
+        command = ["docker", "build", "--force-rm", f"--tag={draft}", f"--file={dockerfile}"]
+        # An attestation would give the same image a new id at each build.
+        environment = {**os.environ, "BUILDX_NO_DEFAULT_ATTESTATIONS": "1"}
         for key, value in arguments.items():
             if masker.mask_value(key, value) == value:
                 command.append(f"--build-arg={key}={value}")
@@ -141,10 +203,12 @@ def _build(name: str, build: Document, console: Console) -> str:
                 console.print(f"  {text}", style="dim", highlight=False, soft_wrap=True)
         if process.returncode:
             raise CliError(f"`docker build` failed for {name}: its output is above")
-        image_id = id_file.read_text().strip()
-    image = f"{REPOSITORY}/{name}:{image_id.removeprefix('sha256:')[:12]}"
-    if subprocess.run(["docker", "tag", image_id, image]).returncode:
+    if not (details := _inspect(draft)):
         raise CliError(f"Docker does not have the image that it built for {name}: use its default builder")
+    image = f"{REPOSITORY}/{name}:{details['Id'].removeprefix('sha256:')[:12]}"
+    if _run("docker", "tag", draft, image).returncode:
+        return draft
+    _run("docker", "image", "rm", draft)
     return image
 
 

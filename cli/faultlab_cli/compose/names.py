@@ -2,7 +2,7 @@
 
 import hashlib
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from faultlab_cli.errors import CliError
@@ -12,6 +12,10 @@ MAX_NAME_LENGTH: Final = 40
 """Leaves room for the suffixes of pods and Services."""
 HOST_SETTING: Final = r"(?i:host|hostname|addr|address|server|endpoint|broker|url|uri|dsn|relay)[sS]?"
 """The end of the name of a setting whose value is a host."""
+_OTHER_SETTING: Final = re.compile(
+    r"(user(name)?|pass(word)?|(db|database|app)(_?name)?|schema|vhost)$", re.I
+)
+"""The end of the name of a setting whose value is no host, even if a service has that name."""
 
 
 def to_label(name: str) -> str:
@@ -51,12 +55,15 @@ def rename_hosts(text: str, hosts: Iterable[str], setting: str = "") -> str:
     `setting` is the variable or option whose value the text is. A database or a user often has its service's
     name, and must keep it.
     """
+    is_host_list = re.search(
+        rf"({HOST_SETTING}(_\w+)?|_SERVICE|^-h)$", setting
+    ) and not _OTHER_SETTING.search(setting)
     for host in hosts:
         label = to_label(host)
         if label == host.lower() or host not in text:
             continue
-        if text == host and re.search(rf"({HOST_SETTING}|_SERVICE|^-h)$", setting):
-            return label
+        if is_host_list:
+            text = re.sub(rf"(?<![^,; ]){re.escape(host)}(?![^,; ])", label, text)
         name = rf"(?<![\w.-]){re.escape(host)}(?![\w.-])(?!(:[^\s/@]*)?@)"
         text = re.sub(
             rf"""(://(?:[^\s/]*@)?|\s-h ?|--host |\b(?:[hH]ost|Server)"? ?[=:] ?["']?){name}""",
@@ -65,3 +72,10 @@ def rename_hosts(text: str, hosts: Iterable[str], setting: str = "") -> str:
         )
         text = re.sub(rf"{name}(?=[: ]\d{{2,5}}\b)", label, text)
     return text
+
+
+def keeps_old_name(value: str, hosts: Collection[str], variable: str) -> bool:
+    """Returns whether `rename_hosts` leaves a service's name in a variable that may be meant as a host."""
+    words = re.split("[,; ]", rename_hosts(value, hosts, variable))
+    is_kept = any(word in hosts and to_label(word) != word.lower() for word in words)
+    return is_kept and not _OTHER_SETTING.search(variable)

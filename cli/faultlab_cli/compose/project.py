@@ -58,6 +58,8 @@ class Project:
     """The paths of each service's env files and label files, which the model does not name."""
     variable_files: Collection[Path] = ()
     """All files from which variables or labels were read, also for the whole project."""
+    builds: dict[str, Document] = field(default_factory=dict)
+    """Each service's `build`, also if the service does not run, because others may be based on it."""
 
     @property
     def services(self) -> dict[str, Document]:
@@ -99,6 +101,9 @@ def select_services(project: Project, without: Sequence[str]) -> None:
     if unknown := sorted(set(without) - services.keys()):
         raise CliError(f"--without {unknown[0][:100]}: expected a service ({', '.join(services)})")
     builds = {service.get("image"): service["build"] for service in services.values() if "build" in service}
+    project.builds.update(
+        {name: service["build"] for name, service in services.items() if "build" in service}
+    )
     refusals = {}
     for name, service in project.services.items():
         if service.get("image") in builds:  # Another service builds this image.
@@ -126,11 +131,16 @@ def _list_host_access(project: Project, name: str) -> Iterator[str]:
     yield from (f"{key}: host" for key in _NAMESPACE_KEYS if service.get(key) == "host")
     if service.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
         yield "devices"
-    build = service.get("build", {})
     paths = [mount["source"] for mount in service.get("volumes", ()) if mount["type"] in ("bind", "npipe")]
-    paths += filter(os.path.isabs, [build.get("context", ""), *build.get("additional_contexts", {}).values()])
-    if os.path.isabs(build.get("context", "")):
-        paths.append(os.path.join(build["context"], build.get("dockerfile", "")))
+    builds = [service.get("build", {})]
+    for build in builds:
+        contexts = [build.get("context", ""), *build.get("additional_contexts", {}).values()]
+        paths += filter(os.path.isabs, contexts)
+        if os.path.isabs(build.get("context", "")):
+            paths.append(os.path.join(build["context"], build.get("dockerfile", "")))
+        for other, base in project.builds.items():
+            if f"service:{other}" in contexts and base not in builds:
+                builds.append(base)
     paths += project.env_files.get(name, ())
     for kind in ("secrets", "configs"):
         paths += [project.model[kind][entry["source"]].get("file") for entry in service.get(kind, ())]

@@ -35,6 +35,8 @@ def find_data_folder(service: Document) -> str | None:
         return None
     if "bitnami" in image:
         return "/bitnami"
+    if "opensearch" in image:
+        return "/usr/share/opensearch/data"
     folder = find_configured_folder(server.store, _to_container(service))
     if folder == "/var/lib/postgresql/18/docker":  # The default, also for images such as pgvector:pg16.
         is_old = re.search(r"(:|pg)(9|1[0-7])\b", image)

@@ -9,11 +9,13 @@ from typing import Final
 
 from faultlab.masking import Masker, SecretFinder
 from faultlab.text import join_names
-from faultlab_cli.compose.names import map_hosts, rename_hosts, to_label
+from faultlab_cli.compose.helpers import TOOL_PREFIX, TOOLS_MOUNT, add_init_container, add_tools
+from faultlab_cli.compose.names import keeps_old_name, map_hosts, rename_hosts, to_label
 from faultlab_cli.compose.outside import list_outside_references
 from faultlab_cli.compose.project import Project, count_replicas
+from faultlab_cli.compose.proxies import DOCKER_DNS, IMAGE_PORTS, find_called_ports, is_proxy, join_settings
 from faultlab_cli.compose.stores import identify_server
-from faultlab_cli.compose.volumes import Volumes, build_manifest
+from faultlab_cli.compose.volumes import Volumes, build_manifest, place_together
 from faultlab_cli.errors import CliError
 from faultlab_cli.lab_manifests import IMAGE
 from faultlab_cli.manifest_files import Document
@@ -45,14 +47,26 @@ class Translation:
     """The manifests of a project. Raises CliError.
 
     `images` has the image of each service that was built. `lab_image` unpacks the bind-mounted folders.
+    `on_cluster` says that real images will run, and not the embedded world's stand-ins.
     """
 
-    def __init__(self, project: Project, images: Mapping[str, str] = {}, lab_image: str = IMAGE) -> None:
+    def __init__(
+        self,
+        project: Project,
+        images: Mapping[str, str] = {},
+        lab_image: str = IMAGE,
+        *,
+        on_cluster: bool = False,
+    ) -> None:
         self.project = project
+        self._lab_image = lab_image
+        self._on_cluster = on_cluster
+        self._settings: dict[str, str] = {}
+        """The text in which each service may name other hosts."""
         self._hosts = map_hosts(project.services)
         self._written = " ".join(project.text.split())
         self.secret_finder = SecretFinder()
-        self.volumes = Volumes(project, lab_image, self.secret_finder)
+        self.volumes = Volumes(project, lab_image, self.secret_finder, on_cluster=on_cluster)
         self.workloads: dict[str, Document] = {}
         """The Deployment or Job of each service, after those that it depends on."""
         dependencies = {name: service.get("depends_on", ()) for name, service in project.services.items()}
@@ -67,6 +81,8 @@ class Translation:
                     self.workloads[name] = self._build_workload(name, image)
             for text in self.volumes.files.configuration.values():
                 self.secret_finder.for_a_file().mask(text, "config")
+        place_together(workload["spec"]["template"]["spec"] for workload in self.workloads.values())
+        self._upstream_ports = self._find_upstream_ports()
         self.services = list(self._build_services())
         self.outside_references = list(list_outside_references(project, self.volumes.files.configuration))
 
@@ -85,6 +101,16 @@ class Translation:
                 keys.remove("user")
             if ignored := sorted(keys - _TRANSLATED_KEYS):
                 yield f"Ignored in {name}: {', '.join(ignored)}."
+            for variable, value in service.get("environment", {}).items():
+                if value and keeps_old_name(value, self._hosts, variable):
+                    yield f"Not renamed: {variable} of {name}. If it is a host, replace its _ or . by -."
+            if self._needs_docker_dns(name):
+                yield f"Added to {name}: a sidecar that stands in for Docker's DNS server at {DOCKER_DNS}."
+        for name, ports in self._upstream_ports.items():
+            yield (
+                f"A proxy calls {name}, so it keeps its address, but only with these TCP ports: "
+                f"{', '.join(map(str, ports))}. List any other under `expose`."
+            )
         for name, volume in self.project.model.get("volumes", {}).items():
             if volume.get("external") or volume.get("driver_opts"):
                 yield f"Ignored: the content of the volume {name}. It starts empty."
@@ -100,8 +126,9 @@ class Translation:
     def _build_workload(self, name: str, image: str) -> Document:
         service = self.project.services[name]
         label = to_label(name)
+        container = self._build_container(label, service, image)
         pod = {
-            "containers": [self._build_container(label, service, image)],
+            "containers": [container],
             "enableServiceLinks": False,
             "automountServiceAccountToken": False,
             "terminationGracePeriodSeconds": parse_seconds(service.get("stop_grace_period", "10s")),
@@ -112,6 +139,12 @@ class Translation:
             self.volumes.mount_all(name, pod)
         except OSError as error:
             raise CliError(f"cannot copy {error.filename} for {name}: {error.strerror}") from error
+        if TOOLS_MOUNT in container.get("volumeMounts", ()):
+            add_tools(pod, self._lab_image)
+        self._settings[name] = join_settings(service, self.volumes.list_configuration(service))
+        if self._needs_docker_dns(name):
+            command = ["python", "-m", "faultlab.runtime.docker_dns"]
+            add_init_container(pod, "docker-dns", self._lab_image, command)["restartPolicy"] = "Always"
         template = {"metadata": {"labels": {SERVICE_LABEL: label}}, "spec": pod}
         if self._is_one_off(name):
             pod["restartPolicy"] = "OnFailure"
@@ -123,6 +156,21 @@ class Translation:
             "template": template,
         }
         return build_manifest("Deployment", label, spec=spec)
+
+    def _needs_docker_dns(self, name: str) -> bool:
+        return self._on_cluster and bool(re.search(rf"\b{re.escape(DOCKER_DNS)}\b", self._settings[name]))
+
+    def _find_upstream_ports(self) -> dict[str, list[int]]:
+        """Returns all evident ports of each service that a proxy calls."""
+        services = self.project.services
+        calls = {name: find_called_ports(text, self._hosts) for name, text in self._settings.items()}
+        upstreams = {}
+        for name, service in services.items():
+            callers = [caller for caller in calls if name in calls[caller]]
+            if any(is_proxy(services[caller]) for caller in callers if caller != name):
+                ports = set(_list_known_ports(service)).union(*(calls[caller][name] for caller in callers))
+                upstreams[name] = sorted(ports.union(service.get(IMAGE_PORTS, ())))
+        return upstreams
 
     def _is_one_off(self, name: str) -> bool:
         """Returns whether another service waits for this one to end, or it is evidently a setup step."""
@@ -163,11 +211,12 @@ class Translation:
         if limits := {resource: str(amount) for resource, amount in limits.items() if amount}:
             container["resources"] = {"limits": limits, "requests": dict.fromkeys(limits, "0")}
         security = {"readOnlyRootFilesystem": True} if service.get("read_only") else {}
+        probe = self._build_probe(container, service)
         container |= {
             "args" if entrypoint is None else "command": words,
             "workingDir": service.get("working_dir"),
             "ports": [{"containerPort": port} for port in _list_known_ports(service)],
-            "readinessProbe": self._build_probe(container, service),
+            "readinessProbe": probe,
             "securityContext": _parse_user(service) | security,
             "stdin": service.get("stdin_open"),
             "tty": service.get("tty"),
@@ -207,7 +256,11 @@ class Translation:
         form, *test = check.get("test") or ["NONE"]
         if form == "NONE" or not test or check.get("disable"):
             # A worker often inherits `expose` from its web service, without listening there.
-            ports = _list_known_ports(service) if identify_server(service) else list_published_ports(service)
+            ports = list_published_ports(service)
+            if server := identify_server(service):
+                ports = _list_known_ports(service)
+                if server.port in ports:
+                    ports = [server.port]
             return {"tcpSocket": {"port": ports[0]}, "periodSeconds": 1} if len(ports) == 1 else None
         words = list(self._classify_words(test))
         command = [word for word, _ in words]
@@ -216,6 +269,9 @@ class Translation:
         if not (check.get("is_from_image") or all(is_public for _, is_public in words)):
             # The kubelet does not expand a Secret's variables in a probe.
             command = ["sh", "-c", f'eval "${self._add_private_variable(container, shlex.join(command))}"']
+            if form == "CMD" and self._on_cluster:  # Docker needs no shell for this form.
+                command[:1] = f"{TOOL_PREFIX}sh".split()
+                container["volumeMounts"] = [TOOLS_MOUNT]
         interval_s = parse_seconds(check.get("interval", "30s"))
         period_s = min(interval_s, MAX_PROBE_PERIOD_S)
         return {
@@ -229,10 +285,13 @@ class Translation:
         """Yields a Service for each host name, and one with a stable address for published ports."""
         services = self.project.services
         for label, name in {to_label(host): name for host, name in self._hosts.items()}.items():
-            # As in Docker, the name resolves to the containers themselves, healthy or not.
-            headless = _build_service(label, name, _list_known_ports(services[name]))
-            headless["spec"] |= {"clusterIP": "None", "publishNotReadyAddresses": True}
-            yield headless
+            ports = self._upstream_ports.get(name)
+            manifest = _build_service(label, name, ports or _list_known_ports(services[name]))
+            if not ports:  # As in Docker, the name resolves to the containers themselves.
+                manifest["spec"]["clusterIP"] = "None"
+            # Docker ignores their health. But behind one address, a proxy could not avoid a failed replica.
+            manifest["spec"]["publishNotReadyAddresses"] = not ports or count_replicas(services[name]) == 1
+            yield manifest
         for name, service in services.items():
             if (ports := list_published_ports(service)) and not identify_server(service):
                 yield _build_service(to_label(name) + PUBLISHED_SUFFIX, name, ports)

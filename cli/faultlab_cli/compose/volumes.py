@@ -3,12 +3,13 @@
 import base64
 import os
 import posixpath
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
 from faultlab.masking import SecretFinder
 from faultlab_cli.compose.files import CONTENT, DATABASE_FILE, ProjectFiles, is_data_folder
+from faultlab_cli.compose.helpers import TOOL_PREFIX, TOOLS_MOUNT, add_init_container, add_tools, add_volume
 from faultlab_cli.compose.names import map_hosts, to_unique_label
 from faultlab_cli.compose.project import TIME_ZONE_FILES, Project
 from faultlab_cli.compose.stores import find_data_folder, holds_store_data
@@ -18,7 +19,11 @@ from faultlab_cli.manifest_files import Document
 MAX_SECRET_BYTES: Final = 1_000_000
 _CLAIM_SPEC: Final = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 _UNPACK: Final = "cat /faultlab-archive/* | tar -xzp --no-same-owner"
-_COPY_FROM_IMAGE: Final = f'mkdir -p "$0" {CONTENT}; cp -a "$0/." {CONTENT}'
+_COPY_FROM_IMAGE: Final = (
+    'for folder; do cd /faultlab-claims/$((number += 1)); exec 9>lock; {run}flock 9; test ! -d "$folder" || '
+    'test -n "$({run}ls -A {content} 2>/dev/null)" || {run}cp -a "$folder/." {content} || exit; done'
+)
+"""Docker's rule: an empty volume gets the files, owner and mode of the image's folder, if it has one."""
 
 
 def build_manifest(kind: str, name: str, **fields: object) -> Document:
@@ -30,7 +35,10 @@ def build_manifest(kind: str, name: str, **fields: object) -> Document:
 class Volumes:
     """Adds volumes to pods, and collects the claims and Secrets behind them."""
 
-    def __init__(self, project: Project, lab_image: str, secret_finder: SecretFinder) -> None:
+    def __init__(
+        self, project: Project, lab_image: str, secret_finder: SecretFinder, *, on_cluster: bool
+    ) -> None:
+        self._on_cluster = on_cluster
         self._secret_finder = secret_finder
         self._project = project
         self._lab_image = lab_image
@@ -59,16 +67,20 @@ class Volumes:
         if folder := find_data_folder(service):
             mounts.setdefault(posixpath.normpath(folder), {"type": "volume"})
         bound = tuple(f"{target}/" for target, mount in mounts.items() if mount["type"] == "bind")
+        from_image = {}
         for target, mount in sorted(mounts.items()):
             place = {"mountPath": target, "readOnly": mount.get("read_only", False)}
             if mount["type"] == "tmpfs":
                 _mount(pod, to_unique_label(target), {"emptyDir": {"medium": "Memory"}}, place)
             elif mount["type"] != "bind":
                 claim = to_unique_label(mount.get("source") or f"{name}:{target}")
-                self._mount_claim(pod, claim, place, mount.get("volume", {}).get("subpath", ""))
-                if target.startswith(bound) and not folder:
-                    # A volume such as /app/node_modules exists to keep the image's files visible.
-                    _fill_once(pod, claim, pod["containers"][0]["image"], _COPY_FROM_IMAGE, target)
+                options = mount.get("volume", {})
+                self._mount_claim(pod, claim, place, options.get("subpath", ""))
+                # The embedded world has no real images. But a volume such as /app/node_modules exists only to
+                # keep the built files visible.
+                has_files = self._on_cluster or (target.startswith(bound) and not folder)
+                if has_files and not (options.get("nocopy") or options.get("subpath")):
+                    from_image[target] = claim
             elif mount["source"] not in TIME_ZONE_FILES:
                 self._mount_copy(pod, Path(os.path.realpath(mount["source"])), place)
         for kind, parent in (("secrets", "/run/secrets"), ("configs", "/")):
@@ -76,6 +88,36 @@ class Volumes:
                 content = self._read_declared(kind, entry["source"])
                 place = {"mountPath": posixpath.join(parent, entry.get("target") or entry["source"])}
                 self._mount_file(pod, to_unique_label(f"{kind}:{entry['source']}"), content, 0o555, place)
+        if from_image:
+            self._fill_from_image(pod, from_image)
+
+    def list_configuration(self, service: Document) -> Iterator[str]:
+        """Yields the text of each configuration file that `mount_all` has given to the service."""
+        mounts = service.get("volumes", ())
+        sources = [os.path.realpath(mount["source"]) for mount in mounts if mount["type"] == "bind"]
+        declared = [f"of configs.{entry['source']}" for entry in service.get("configs", ())]
+        for name, text in self.files.configuration.items():
+            if name in declared or any(map((self._project.root / name).is_relative_to, sources)):
+                yield text
+
+    def _fill_from_image(self, pod: Document, claims: dict[str, str]) -> None:
+        """Adds an init container that copies folders of the service's image. `claims` has one for each."""
+        run = ""
+        mounts: list[Document] = []
+        for number, claim in enumerate(claims.values(), 1):
+            mounts.append({"name": claim, "mountPath": f"/faultlab-claims/{number}"})
+        if self._on_cluster:
+            add_tools(pod, self._lab_image)
+            mounts.append(TOOLS_MOUNT)
+            run = TOOL_PREFIX
+        command = [
+            *f"{run}sh".split(),
+            "-c",
+            _COPY_FROM_IMAGE.format(run=run, content=CONTENT),
+            "sh",
+            *claims,
+        ]
+        add_init_container(pod, "faultlab-volumes", pod["containers"][0]["image"], command, *mounts)
 
     def _read_declared(self, kind: str, name: str) -> bytes:
         """Returns the content of an entry of the project's `secrets` or `configs`."""
@@ -105,6 +147,9 @@ class Volumes:
                 return
         self._mount_claim(pod, name, place)
         if not source.exists() or self.files.withhold(source):
+            user = pod["containers"][0].get("securityContext", {}).get("runAsUser")
+            if user and self._on_cluster:  # PostgreSQL, for one, must own its folder.
+                _fill_once(pod, name, self._lab_image, f"mkdir -pm 777 {CONTENT} && chown {user} {CONTENT}")
             return
         if source not in self._archives:
             archive = self.files.pack(source)
@@ -127,6 +172,27 @@ class Volumes:
         _mount(pod, name, {"persistentVolumeClaim": {"claimName": name}}, place | {"subPath": path})
 
 
+def place_together(pods: Iterable[Document]) -> None:
+    """Keeps pods that are connected by claims on one node, by declaring one common claim in all of them.
+
+    kind binds a claim to the node of its first pod, so a pod with claims of two others might fit nowhere. An
+    affinity would not do, because it ignores pods that have ended.
+    """
+    groups: list[tuple[set[str], list[Document]]] = []
+    for pod in pods:
+        claims = {volume["name"] for volume in pod.get("volumes", ()) if "persistentVolumeClaim" in volume}
+        members = [pod]
+        for group in [group for group in groups if group[0] & claims]:
+            groups.remove(group)
+            claims |= group[0]
+            members += group[1]
+        if claims:
+            groups.append((claims, members))
+    for claims, members in groups:
+        for pod in members:
+            add_volume(pod, min(claims), {"persistentVolumeClaim": {"claimName": min(claims)}})
+
+
 def _list_data_folders(project: Project) -> Iterator[Path]:
     """Yields the bind-mounted folders that have data, rather than code or configuration."""
     for service in project.services.values():
@@ -140,24 +206,15 @@ def _list_data_folders(project: Project) -> Iterator[Path]:
 
 def _mount(pod: Document, name: str, source: Document, place: Document) -> None:
     """Mounts a volume in the pod's container, and declares it unless the pod has it already."""
-    if all(volume["name"] != name for volume in pod.setdefault("volumes", [])):
-        pod["volumes"].append({"name": name, **source})
+    add_volume(pod, name, source)
     pod["containers"][0].setdefault("volumeMounts", []).append({"name": name, **place})
 
 
-def _fill_once(pod: Document, claim: str, image: str, script: str, *arguments: str) -> Document | None:
+def _fill_once(pod: Document, claim: str, image: str, script: str) -> Document | None:
     """Adds and returns an init container that runs the script in a new claim; None if the pod has one."""
     if any(container["name"] == claim for container in pod.setdefault("initContainers", [])):
         return None
-    # Pods may share the claim. Not every image has flock, so its failure is ignored.
+    # Pods may share the claim.
     guarded = f"cd /faultlab-claim; exec 9>lock; flock 9; test -e filled || {{ {script} && touch filled; }}"
-    container = {
-        "name": claim,
-        "image": image,
-        "imagePullPolicy": "IfNotPresent",
-        "command": ["sh", "-c", guarded, *arguments],
-        "securityContext": {"runAsUser": 0},
-        "volumeMounts": [{"name": claim, "mountPath": "/faultlab-claim"}],
-    }
-    pod["initContainers"].append(container)
-    return container
+    mount = {"name": claim, "mountPath": "/faultlab-claim"}
+    return add_init_container(pod, claim, image, ["sh", "-c", guarded], mount)

@@ -69,7 +69,7 @@ class _Patterns(NamedTuple):
 _KAFKA: Final = Store("Kafka", "broker", 9092)
 _STORES: Final = {
     Store("Redis", "cache", 6379, "redis", is_in_memory=True): _Patterns(
-        r"redis(-cluster|-stack(-server)?)?|(gb-)?redis-?(slave|follower)",
+        r"redis(mod|-cluster|-stack(-server)?)?|(gb-)?redis-?(slave|follower)",
         "redis(-stack)?-server",
         "REDIS_(REPLICATION_MODE|AOF_ENABLED)",
     ),
@@ -157,7 +157,7 @@ def identify_container(container: Object, programs: Sequence[str] = ()) -> list[
 
 def is_store_helper(container: Object) -> bool:
     """Returns whether the container has a store's image but is not the store, like a Sentinel or a client."""
-    return _match_store("image", [get_image_base_name(container)]) is not None and _is_helper(container)
+    return _match_store_by_image(container) is not None and _is_helper(container)
 
 
 def _identify_store(container: Object, ports: Sequence[int]) -> Store | None:
@@ -172,7 +172,7 @@ def _identify_store(container: Object, ports: Sequence[int]) -> Store | None:
         return started
     if vocabulary.is_pooler(container):
         return None
-    by_image = _match_store("image", [get_image_base_name(container)])
+    by_image = _match_store_by_image(container)
     if by_image is _KAFKA and ports and not any(9090 <= port % 10000 < 9100 for port in ports):
         # Strimzi runs ZooKeeper, Connect and its operators in Kafka's image too.
         return _match_store_by_port(ports)
@@ -196,6 +196,12 @@ def _match_store_by_settings_and_ports(container: Object, ports: Sequence[int]) 
     if WEB_PORTS.intersection(ports) or any("httpGet" in probe for probe in get_probes(container)):
         return None
     return by_settings or _match_store_by_port(ports)
+
+
+def _match_store_by_image(container: Object) -> Store | None:
+    """Returns the store that the image is named after. `mssql/server` is read as `mssql-server`."""
+    image = container.get("image", "").replace("/server", "-server")
+    return _match_store("image", [get_image_base_name(container), get_image_base_name({"image": image})])
 
 
 def _match_store_by_port(ports: Sequence[int]) -> Store | None:
@@ -267,5 +273,5 @@ def _find_client_port(container: Object, store: Store, settings: str, ports: Seq
         return store.port
     configured = (int(number) for number in _PORT.findall(settings))
     # A Service may lead to a proxy beside the store, unless nothing else shows what the container is.
-    served = () if store.port in ports or _match_store("image", [get_image_base_name(container)]) else ports
+    served = () if store.port in ports or _match_store_by_image(container) else ports
     return next((port for port in (*configured, *declared, *served) if 0 < port < 65536), store.port)

@@ -86,7 +86,10 @@ def test_interpolated_values_reach_the_container_but_no_manifest(tmp_path: Path)
     [
         ("URL", "postgres://my_db:1234@my_db/my_db", "postgres://my_db:1234@my-db/my_db"),
         ("DB_HOST", "my_db", "my-db"),
+        ("DB_HOST_READ", "my_db", "my-db"),
+        ("DB_HOSTS", "my_db,my_db,not_my_db", "my-db,my-db,not_my_db"),
         ("DB_NAME", "my_db", "my_db"),
+        ("SQL_SERVER_USER", "my_db", "my_db"),
         ("", "wait-for my_db:5432 && psql -h my_db my_db", "wait-for my-db:5432 && psql -h my-db my_db"),
     ],
 )
@@ -139,7 +142,14 @@ def test_copies_have_a_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 
 @pytest.mark.parametrize(
     ("image", "folder"),
-    [("redis", "/data"), ("postgres", "/var/lib/postgresql"), ("pgvector:pg16", "/var/lib/postgresql/data")],
+    [
+        ("redis", "/data"),
+        ("postgres", "/var/lib/postgresql"),
+        ("pgvector:pg16", "/var/lib/postgresql/data"),
+        ("redislabs/redismod", "/data"),
+        ("mcr.microsoft.com/mssql/server:2022-latest", "/var/opt/mssql"),
+        ("opensearchproject/opensearch:2", "/usr/share/opensearch/data"),
+    ],
 )
 def test_a_store_without_a_volume_gets_a_claim(tmp_path: Path, image: str, folder: str) -> None:
     pod = get_pod(translate(tmp_path, db={"image": image}), "db")
