@@ -37,6 +37,8 @@ _INDICATOR: Final = re.compile(r"(?:^|[:-] |[\[,])[ ]{0,80}[!*&@%`|>][^\s`]")
 _QUOTED_NAME: Final = re.compile(r"\b(alias|anchor|handle) '[^']*'")
 """Without libyaml, PyYAML's errors repeat these names, which may be unquoted passwords."""
 _NOT_SPACE: Final = re.compile(r"\S")
+_SCHEMA_NUMBERS: Final = ("minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "example")
+"""In OpenAPI and in a CRD's schema these are floats, which may exceed 64 bits, as a decimal's range does."""
 
 
 def read_file(path: Path) -> list[Any]:
@@ -291,6 +293,8 @@ class _JsonConverter:
             return [self.convert(inner, (*path, index)) for index, inner in enumerate(value)]
         if isinstance(value, bytes):  # !!binary
             value = value.decode(errors="surrogateescape")
+        if isinstance(value, int) and 64 < value.bit_length() < 1024 and path and path[-1] in _SCHEMA_NUMBERS:
+            return float(value)
         if problem := _describe_scalar_problem(value):
             field = "".join(f"[{step}]" if isinstance(step, int) else f".{step[:64]}" for step in path)
             raise InputError(f"{self._source}: {field.removeprefix('.') or 'the value'} {problem}")

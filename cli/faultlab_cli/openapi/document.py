@@ -59,6 +59,14 @@ def extract_noun(route: str) -> str:
     return re.sub("(ies|es|s|e|y)$", "", "".join(split_words(segment)))
 
 
+def _read_base_path(servers: Any) -> str:
+    """Returns the path of the first server's URL, and never its host. Raises one of MALFORMED."""
+    variables = servers[0].get("variables") or {}
+    url = (servers[0].get("url") or "")[:500]
+    url = PARAMETER.sub(lambda match: str(variables.get(match[1], {}).get("default", ""))[:500], url)
+    return f"/{urlsplit(url).path.lstrip('./')}".rstrip("/")
+
+
 class ApiDocument:
     """A parsed document. `source` names it in messages. Raises CliError if it is not OpenAPI."""
 
@@ -89,20 +97,17 @@ class ApiDocument:
         self.path_parameters = set().union(*self.items.values())
 
     def _list_operations(self) -> Iterator[Operation]:
-        """Yields the operations. Of the first server's URL only the path is used, and never the host."""
-        server = (self._root.get("servers") or [{}])[0]
-        url = (self._root.get("basePath") or server.get("url") or "")[:500]
-        variables = server.get("variables") or {}
-        url = PARAMETER.sub(lambda match: str(variables.get(match[1], {}).get("default", ""))[:500], url)
-        base = f"/{urlsplit(url).path.lstrip('./')}".rstrip("/")
+        """Yields the operations. The `servers` that are nearest to an operation give its base path."""
+        default = _read_base_path(self._root.get("servers") or [{"url": self._root.get("basePath")}])
         for path, reference in self._root["paths"].items():
             try:
                 item = self.resolve(reference)
                 for method in _METHODS:
                     if method in item:
-                        yield Operation(
-                            method.upper(), base + path, dict(item[method]), item.get("parameters")
-                        )
+                        spec = dict(item[method])
+                        servers = spec.get("servers") or item.get("servers")
+                        base = _read_base_path(servers) if servers else default
+                        yield Operation(method.upper(), base + path, spec, item.get("parameters"))
             except MALFORMED:
                 self.unread_paths += 1
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Any, Final
 
-from faultlab.load.api_calls import Call, Id
+from faultlab.load.api_calls import Call, Id, format_value
 from faultlab_cli.openapi.document import (
     MALFORMED,
     PARAMETER,
@@ -19,16 +19,18 @@ from faultlab_cli.openapi.document import (
     extract_noun,
     split_words,
 )
-from faultlab_cli.openapi.safety import LeftOut, Reason, is_action
+from faultlab_cli.openapi.safety import LeftOut, Reason, ends_work, is_action
+from faultlab_cli.openapi.scalars import MAX_TEXT_LENGTH, UNIQUE, choose_valid, list_numbers, list_texts
 
 MAX_DEPTH: Final = 8
 MAX_SCHEMAS: Final = 1000
 """The most schemas that are visited for one request."""
-MAX_TEXT_LENGTH: Final = 500
-UNIQUE: Final = "{unique}"
-UNIQUE_LENGTH: Final = 12
-EMAIL: Final = f"{UNIQUE}@faultlab.invalid"
-_ID_WORDS: Final = ("id", "ids", "uid", "uuid", "guid", "pk")
+EMAIL: Final = f"{UNIQUE}@faultlab.example"
+"""RFC 2606 reserves this domain. Validators refuse the other reserved ones, such as `.invalid`."""
+_JSON: Final = "application/json"
+_MEDIA_TYPE: Final = re.compile(r"(?a)[\w.+*-]+/[\w.+*-]*(json|urlencoded|\*)[ -~]{0,100}")
+_SEPARATORS: Final = {"spaceDelimited": " ", "ssv": " ", "pipeDelimited": "|", "pipes": "|", "tsv": "\t"}
+ID_WORDS: Final = ("id", "ids", "uid", "uuid", "guid", "pk")
 _REFERENCE: Final = re.compile("from|to|source|target|owner|parent|account|user|sku|ref|path|filename|phone")
 _KEY_SUFFIX: Final = re.compile(r"(?<!\.)(ids?|number|code|key|slug|name)$", re.I)
 """The example of a field such as `userid` or `account_number` may identify somebody's object."""
@@ -41,6 +43,12 @@ _FORMATS: Final = {
     "time": "12:00:00",
     "uuid": "{uuid}",
     "uuid4": "{uuid}",
+    "decimal": "1",
+    "int64": "1",
+    "duration": "PT1S",
+    "byte": "eA==",
+    "ipv4": "192.0.2.1",  # Both addresses are reserved for documentation.
+    "ipv6": "2001:db8::1",
 }
 _TYPES: Final = {dict: "object", list: "array", bool: "boolean", int: "integer", float: "number"}
 
@@ -53,8 +61,32 @@ class Fields(Enum):
     ALL_IF_NONE_REQUIRED = auto()  # Object by object, because optional parts may exclude each other.
 
 
+def _apply_style(parameter: Mapping[str, Any], value: Any) -> dict[str, Any]:
+    """Returns the fields of a query or a form that stand for a parameter's value, in its style."""
+    name = str(parameter["name"])
+    if "content" in parameter or not isinstance(value, dict | list):
+        return {name: value}
+    # Swagger 2 has the type in the parameter itself, and joins a list by default.
+    style = parameter.get("style") or parameter.get(
+        "collectionFormat", "csv" if "type" in parameter else "form"
+    )
+    if isinstance(value, dict):
+        if style == "deepObject":
+            return {f"{name}[{field}]": item for field, item in value.items()}
+        if parameter.get("explode", True):
+            return value
+        value = [part for pair in value.items() for part in pair]
+    if parameter.get("explode", style in ("form", "multi")) or any(isinstance(item, Id) for item in value):
+        return {name: value}
+    return {name: _SEPARATORS.get(style, ",").join(map(format_value, value))}
+
+
 class Sampler:
-    """Builds one call. `own_ids` has the ids of the load's own objects, by the noun of their collection."""
+    """Builds one call. `own_ids` has the ids of the load's own objects, by the noun of their collection.
+
+    With `allows_actions`, a value may name an action, unless that ends a session, resets data or stops the
+    service.
+    """
 
     def __init__(
         self,
@@ -62,7 +94,10 @@ class Sampler:
         operation: Operation,
         own_ids: Mapping[str, Id],
         fields: Fields = Fields.FEW,
+        *,
+        allows_actions: bool = False,
     ) -> None:
+        self._is_forbidden = ends_work if allows_actions else is_action
         self._document = document
         self._operation = operation
         self._own_ids = own_ids
@@ -90,16 +125,19 @@ class Sampler:
             name = str(parameter["name"])
             place = parameter["in"]
             if place == "body":
-                content = {"application/json": parameter}
+                content = {_JSON: parameter}
             elif place == "header":
                 # Other headers can choose the host, the method or the user.
                 if re.fullmatch("(?ai)(x-)?(idempotency-key|request-id)", name):
                     values[place][name] = "{uuid}"
             elif place in values and parameter.get("required") and not (place == "path" and self._is_write):
-                value = self._sample(parameter.get("schema", parameter), name, self._get_example(parameter))
-                if is_action(str(value)) or value in (".", ".."):
+                holder = next(iter(parameter.get("content", {}).values()), parameter)
+                value = self._sample(holder.get("schema", holder), name, self._get_example(holder))
+                if self._is_forbidden(str(value)) or value in (".", ".."):
                     raise LeftOut(Reason.UNSAFE)
-                values[place][name] = value
+                values[place] |= _apply_style(
+                    parameter | {"explode": False} if place == "path" else parameter, value
+                )
         ids = tuple(values["path"].get(name, UNIQUE) for name in PARAMETER.findall(operation.path))
         call = Call(
             operation.name,
@@ -111,18 +149,17 @@ class Sampler:
         )
         if not (content and self._is_write):
             return call
-        for media_type, media in content.items():
-            if re.search(r"json|urlencoded|\*/\*", media_type):
-                example = self._get_example(media)
-                value = self._sample(
-                    media.get("schema") or ({} if example else {"type": "object"}), "", example
-                )
-                return (
-                    call._replace(data=dict(value))
-                    if "urlencoded" in media_type
-                    else call._replace(json=value)
-                )
-        raise LeftOut(Reason.UNSUPPORTED)
+        media_type = _JSON if _JSON in content else next(filter(_MEDIA_TYPE.fullmatch, content), None)
+        if media_type is None:
+            raise LeftOut(Reason.UNSUPPORTED)
+        media = content[media_type]
+        example = self._get_example(media)
+        value = self._sample(media.get("schema") or ({} if example else {"type": "object"}), "", example)
+        if "urlencoded" in media_type:
+            return call._replace(data=dict(value))
+        if media_type != _JSON and "*" not in media_type:
+            call = call._replace(headers=values["header"] | {"Content-Type": media_type})
+        return call._replace(json=value)
 
     def _get_example(self, node: Mapping[str, Any]) -> Any:
         """Returns the first example of a schema, a parameter or a media type, or None."""
@@ -150,8 +187,13 @@ class Sampler:
             schema["required"] = {*part.get("required", ()), *schema.get("required", ())}
         return schema
 
-    def _sample(self, node: Any, name: str, example: Any, parents: tuple[Any, ...] = ()) -> Any:
-        """Returns a value for the field of this name, or None where a schema contains itself."""
+    def _sample(
+        self, node: Any, name: str, example: Any, parents: tuple[Any, ...] = (), position: int = 0
+    ) -> Any:
+        """Returns a value for the field of this name, or None where a schema contains itself.
+
+        `position` is the value's place in a list whose items must differ.
+        """
         if len(parents) > MAX_DEPTH or (node and node in parents):
             return None
         schema = self._merge(node)
@@ -165,10 +207,7 @@ class Sampler:
         if kind == "object":
             return self._sample_object(schema, example if isinstance(example, dict) else {}, parents)
         if kind == "array":
-            first = example[0] if isinstance(example, list) and example else None
-            # A bare list may hold ids.
-            item = self._sample(schema.get("items"), name or "ids", first, parents)
-            return [] if item is None else [item]
+            return self._sample_list(schema, name, example if isinstance(example, list) else [], parents)
         if kind == "boolean":
             return example is True
         is_example_key = example and not _FREE_TEXT.fullmatch(name) and self._is_id(_KEY_SUFFIX.sub("", name))
@@ -178,18 +217,52 @@ class Sampler:
             and not choices
             and schema.get("format") not in ("date", "date-time", "email")
         ):
-            noun = extract_noun("".join(word for word in split_words(name) if word not in _ID_WORDS))
+            noun = extract_noun("".join(word for word in split_words(name) if word not in ID_WORDS))
             if noun in self._own_ids:
                 return self._own_ids[noun]
             if kind in ("integer", "number"):
                 raise LeftOut(Reason.NO_ID)
             return "{uuid}" if "uuid" in schema.get("format", "") else UNIQUE
         if kind in ("integer", "number"):
-            if isinstance(example, int | float) and math.isfinite(example):
-                return example
-            lowest = max(schema.get("minimum", 1), schema.get("exclusiveMinimum", 0) + 1)
-            return math.ceil(min(lowest, schema.get("maximum", lowest)))
-        return self._sample_text(schema, name, str(example or "")[:MAX_TEXT_LENGTH], is_fixed=bool(choices))
+            given = [value for value in examples if type(value) in (int, float) and math.isfinite(value)]
+            return choose_valid(
+                schema, [*given, *list_numbers(schema, is_integer=kind == "integer")], position
+            )
+        if not choices and "password" in (*split_words(name), schema.get("format")):
+            self.has_password = True
+            return "{password}"
+        texts = list(
+            self._list_texts(schema, name, str(example or "")[:MAX_TEXT_LENGTH], is_fixed=bool(choices))
+        )
+        for choice in choices[:MAX_SCHEMAS]:
+            texts += self._list_texts(schema, name, str(choice), is_fixed=True)
+        text: str = choose_valid(schema, texts, position)
+        if self._is_forbidden(text):  # Such as a job of the type `purge_all`.
+            raise LeftOut(Reason.UNSAFE)
+        return text
+
+    def _sample_list(
+        self, schema: Mapping[str, Any], name: str, example: list[Any], parents: tuple[Any, ...]
+    ) -> list[Any]:
+        """Returns a list with one item, or with as many as the schema requires."""
+        nodes = schema.get("prefixItems") or []
+        fewest = max(int(schema.get("minItems", 0)), len(nodes))
+        items = []
+        for index in range(min(fewest or 1, int(schema.get("maxItems", MAX_SCHEMAS)))):
+            node = nodes[index] if index < len(nodes) else schema.get("items")
+            given = example[index] if index < len(example) else None
+            try:
+                # A bare list may hold ids.
+                items.append(
+                    self._sample(
+                        node, name or "ids", given, parents, index if schema.get("uniqueItems") else 0
+                    )
+                )
+            except LeftOut as error:
+                # A parent is created with no children, as long as each child needs its parent first.
+                if fewest or not name or error.reason is not Reason.NO_ID:
+                    raise
+        return [item for item in items if item is not None]
 
     def _is_id(self, name: str) -> bool:
         """Returns whether a field may identify an object, as `user_id` does, or `user` beside /users/{id}."""
@@ -198,7 +271,7 @@ class Sampler:
         if not words or _FREE_TEXT.fullmatch(name) or words[-1] in ("email", "url", "password"):
             return False
         return (
-            words[-1] in _ID_WORDS
+            words[-1] in ID_WORDS
             or bool(_REFERENCE.fullmatch(words[-1]) or words[0] == "phone")
             or name in document.path_parameters
             or extract_noun(words[-1]) in document.nouns
@@ -217,34 +290,40 @@ class Sampler:
             field = self._document.resolve(node)
             is_wanted = is_full or name in example or _FREE_TEXT.fullmatch(name) or self._get_example(field)
             if not field.get("readOnly") and (name in required or (is_wanted and not self._is_id(name))):
-                fields[name] = self._sample(node, name, example.get(name), parents)
+                try:
+                    fields[name] = self._sample(node, name, example.get(name), parents)
+                except LeftOut as error:
+                    if name in required or error.reason is not Reason.NO_SAMPLE:
+                        raise
         return {name: value for name, value in fields.items() if value is not None}
 
-    def _sample_text(self, schema: Mapping[str, Any], name: str, example: str, *, is_fixed: bool) -> str:
-        """Returns a string. An address never comes from the document, since the service may contact it."""
-        words = set() if is_fixed else {*split_words(name), schema.get("format")}
-        if "password" in words:
-            self.has_password = True
-            return "{password}"
+    def _list_texts(self, schema: Mapping[str, Any], name: str, example: str, *, is_fixed: bool) -> list[str]:
+        """Returns the strings to try. No address is from the document, since the service may use it."""
+        format_name = str(schema.get("format"))
+        words = set() if is_fixed else {*split_words(name), format_name}
         if "//" in example or words & {"url", "urls", "uri", "website", "link", "endpoint"}:
-            return f"https://{UNIQUE}.invalid"
-        if "@" in example or words & {"email", "emails", "mail"}:
-            return EMAIL
+            return [f"https://{UNIQUE}.invalid"]
+        if "@" in example or words & {"email", "emails", "mail", "idn-email", "addresses", "recipients"}:
+            return [EMAIL, "{unique:6}@x.example"]
+        if format_name in ("ipv4", "ipv6"):
+            return [_FORMATS[format_name]]
         if words & {"host", "hostname", "domain", "server", "addr", "ip", "ipv4", "ipv6"} or (
             not is_fixed and re.fullmatch(r"([\w.-]+\.[a-z]{2,}|\d+(\.\d+){3})(:\d+)?(/.*)?", example)
         ):
-            return f"{UNIQUE}.invalid"
-        if schema.get("format") in _FORMATS and (self._is_write or not example):
-            return _FORMATS[schema["format"]].replace("{day}", "2" if words & {"end", "to", "until"} else "1")
+            return [f"{UNIQUE}.invalid"]
         if self._is_write and not is_fixed and re.fullmatch(r"\w{8}(-\w{4}){3}-\w{12}", example):
-            return "{uuid}"
+            return ["{uuid}"]
+        if is_fixed:
+            return [example]
         # A create with the example's name could replace an object that has this name.
-        must_be_new = self._is_write and not is_fixed and _FREE_TEXT.fullmatch(name)
-        if example and not must_be_new:
-            if is_action(example):  # Such as a job of the type `purge_all`.
-                raise LeftOut(Reason.UNSAFE)
-            return example
-        length = min(int(schema.get("minLength", 1)), MAX_TEXT_LENGTH)
-        if schema.get("maxLength", UNIQUE_LENGTH) < UNIQUE_LENGTH and not must_be_new:
-            return "x" * length
-        return UNIQUE + "x" * (length - UNIQUE_LENGTH)
+        must_be_new = self._is_write and bool(_FREE_TEXT.fullmatch(name))
+        texts = [example] if example and not must_be_new else []
+        if template := _FORMATS.get(format_name, _FORMATS["date"] if "date" in words else ""):
+            text = template.replace("{day}", "2" if words & {"end", "to", "until"} else "1")
+            # An example's date may have passed, and its UUID may be in use.
+            texts = (
+                [text, *texts]
+                if self._is_write and "{" in template and format_name in _FORMATS
+                else [*texts, text]
+            )
+        return [*texts, *list_texts(schema, must_be_new=must_be_new)]

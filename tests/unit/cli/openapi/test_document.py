@@ -28,7 +28,7 @@ def test_examples_are_used_except_for_ids_names_and_addresses():
         "name": "{unique}",
         "age": 3,
         "color": "red",
-        "vet": "{unique}@faultlab.invalid",
+        "vet": "{unique}@faultlab.example",
         "photo": "https://{unique}.invalid",
     }
 

@@ -141,7 +141,7 @@ def test_a_queued_object_is_read_only_by_the_audit():
 @pytest.mark.parametrize("loses_notes", [False, True])
 def test_the_file_runs_on_an_empty_copy_and_its_audit_notices_a_loss(tmp_path, loses_notes):
     api = Notes(needs_login=True)
-    code = '\'"""\n{{ 1/0 }}\nraise SystemExit(7) #\\'
+    code = '\'"""\n{{ 1/0 }}\nraise OSError(7) #\\'
     api.paths["/notes"]["post"] = taking(title=TEXT, **{code: {"example": code}})
     trial = run_trial(api)
     text = render_locustfile(trial.calls, trial.login, [])
