@@ -131,6 +131,8 @@ class Observation:
     lead: str | None = None
     exception: str | None = None
     """What the Locust file raised, and where."""
+    rate_limited: Collection[str] = ()
+    """The endpoints that answered 429 at least once."""
 
     @property
     def proofs(self) -> set[str]:
@@ -192,6 +194,9 @@ def observe(
         is_shaped=bool(record.load_shaped or record.scenario_spec.load.shape),
         lead=describe_lead(folder, routine_lines),
         exception=describe_load_exception(folder),
+        rate_limited={
+            operation.key or "" for operation in run.operations if get_status_code(operation) == 429
+        },
     )
 
 

@@ -3,20 +3,27 @@
 import contextlib
 import itertools
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final
 
-from faultlab.load.api_calls import Call, Login
+from faultlab.load.api_calls import USER_NAME, Call, Login
 from faultlab_cli.openapi.document import ApiDocument, is_local_path
 from faultlab_cli.openapi.safety import LeftOut, is_action
 from faultlab_cli.openapi.samples import EMAIL, Fields, Sampler
 
 MAX_LOGINS: Final = 12
 """Each attempt creates an account."""
+_CREDENTIAL: Final = re.compile(r"auth|cookie|session|secret|jwt|(?<!srf.)token|(?<!idempotency.)key", re.I)
 _SIGN_UP: Final = re.compile("/(sign[-_]?up|register|registration|users?|accounts)$", re.I)
 _LOG_IN: Final = re.compile(
     "/(log[-_]?in|sign[-_]?in|(access[-_])?tokens?|sessions?|auth|authenticate)$", re.I
 )
+
+
+def has_credential(headers: Iterable[str], document: ApiDocument) -> bool:
+    """Returns whether one of the headers' names is that of a credential, which makes a sign-up needless."""
+    declared = {str(scheme.get("name")).lower() for scheme in document.security_schemes}
+    return any(name.lower() in declared or _CREDENTIAL.search(name) for name in headers)
 
 
 def list_logins(document: ApiDocument) -> list[Login]:
@@ -33,7 +40,7 @@ def list_logins(document: ApiDocument) -> list[Login]:
     schemes.append(("Authorization", "Bearer ", False))
     endings = []
     for call in _list_calls(document, _LOG_IN):
-        endings.append([call])
+        endings.append([_use_account(call)])
         if call.data and "username" in call.data:  # OAuth 2 has this name for a mail address too.
             endings.append([call._replace(data=call.data | {"username": EMAIL})])
     # Beside /signup, /users is usually for administrators.
@@ -43,6 +50,18 @@ def list_logins(document: ApiDocument) -> list[Login]:
         Login([sign_up, *ending], *scheme)
         for sign_up, ending, scheme in itertools.islice(combinations, MAX_LOGINS)
     ]
+
+
+def _use_account(login: Call) -> Call:
+    """Returns the login with the user name of the sign-up, whose schema may have made that name shorter."""
+    place = "data" if login.data else "json"
+    fields = getattr(login, place)
+    if not isinstance(fields, dict):
+        return login
+    names = {
+        name: "{account}" for name, value in fields.items() if USER_NAME.fullmatch(name) and value != EMAIL
+    }
+    return login._replace(**{place: fields | names})
 
 
 def _list_calls(document: ApiDocument, pattern: re.Pattern[str]) -> Iterator[Call]:

@@ -7,15 +7,23 @@ from urllib.parse import unquote
 
 from faultlab_cli.openapi.document import ApiDocument, Operation, extract_noun, is_local_path, split_words
 
-_ACTION: Final = re.compile(
-    "reset|migrate|restart|reboot|shutdown|quit|stop|start|kill|crash|purge|flush|clear|clean|cleanup|wipe|"
-    "drop|truncate|prune|delete|remove|destroy|revoke|cancel|restore|rollback|seed|init|install|upgrade|"
-    "reload|rebuild|reindex|refresh|rotate|sync|import|exec|execute|trigger|send|enable|disable|activate|"
-    "deactivate|approve|unsubscribe|logout|signout|recover|drain|pause|resume|pprof|heapdump|archive|toggle|"
-    "pop|dequeue|consume|increment|decrement|recalculate|"
+_DISRUPTION: Final = re.compile(
+    "reset|migrate|restart|reboot|shutdown|quit|exit|halt|terminate|stop|kill|crash|purge|flush|clear|clean|"
+    "cleanup|wipe|erase|drop|truncate|prune|delete|remove|destroy|revoke|restore|rollback|seed|init|install|"
+    "upgrade|reload|rotate|disable|deactivate|logout|signout|drain|pause|pprof|heapdump|"
     "(reset|flush|purge|wipe|truncate|shutdown|rollback|destroy).+|(init|drop|delete|clear|seed)(db|all|data)"
 )
+"""Words for actions that end a session, reset data or stop the service."""
+_ACTION: Final = re.compile(
+    f"{_DISRUPTION.pattern}|start|cancel|rebuild|reindex|refresh|sync|import|exec|execute|trigger|send|enable|"
+    "activate|approve|unsubscribe|recover|resume|archive|toggle|pop|dequeue|consume|increment|decrement|"
+    "recalculate"
+)
 """Words that mark an action even under GET."""
+_DISRUPTIVE_WRITE: Final = re.compile(
+    "(deletion|restart|migration|maintenance|password|token|login|signin|session|oauth|credential)s?|refresh"
+)
+"""Further words for such actions, which count only in a write. A new credential often ends the old one."""
 _SIDE_EFFECT: Final = re.compile(
     "(deletion|restart|restore|import|migration|backup|mirror|(web)?hook|e?mail|sms|invite|invitation|setting|"
     "preference|config|configuration|permission|password|token|login|session|oauth|command|action|bulk|"
@@ -30,9 +38,11 @@ class Reason(Enum):
 
     WRITE = "needs --allow-writes"
     UNSAFE = "left out for safety, as an action, a deletion or a change to existing data"
+    ACTION = "left out for safety, as a POST that is no create (--send adds one)"
     ACCOUNT = "sets or checks a password"
     NO_ID = "no response had a suitable id"
     UNSUPPORTED = "malformed, refers to another file, or needs a body other than JSON or a form"
+    NO_SAMPLE = "no sample value fits a field's schema (an example in the document helps)"
     NO_ANSWER = "no complete response"
     SLOW = "too slow for a load"
     NO_TIME = "the trial ran out of time"
@@ -47,24 +57,35 @@ class LeftOut(Exception):
 
 def is_action(text: str) -> bool:
     """Returns whether a path or a value has a word such as `reset`."""
-    words = split_words(re.sub("(?i)(log|sign)[-_]?out", "/logout", unquote(text)))
-    return any(map(_ACTION.fullmatch, words))
+    return any(map(_ACTION.fullmatch, _split_text(text)))
+
+
+def ends_work(text: str) -> bool:
+    """Returns whether a path or a value may end a session, reset data or stop the service."""
+    return any(map(_DISRUPTION.fullmatch, _split_text(text)))
+
+
+def _split_text(text: str) -> list[str]:
+    """Returns the words of a path or a value, with `log-out` and its like as one word."""
+    text = re.sub("(?i)(log|sign)[-_]?(out|off)", "/logout/", unquote(text))
+    return split_words(re.sub("(?i)shut[-_]?down", "/shutdown/", text))
 
 
 def find_objection(operation: Operation, document: ApiDocument, *, allows_writes: bool) -> Reason | None:
-    """Returns why the operation may not be tried, or None. A write also needs ids of the load's own."""
+    """Returns why the operation may not be tried, or None. A write also needs ids of the load's own.
+
+    Reason.ACTION is for a POST that is harmless in an isolated copy, or if the user names it.
+    """
     if not is_local_path(operation.path):
         return Reason.UNSUPPORTED
     route = operation.route
     spec = operation.spec
     verbs = split_words(str(spec.get("operationId")))[:1] + split_words(str(spec.get("summary")))[:1]
-    if (
-        is_action(route)
-        or route.endswith("/run")
-        or operation.method == "DELETE"
-        or any(map(is_action, verbs))
-    ):
-        return Reason.UNSAFE
+    text = " ".join([*verbs, route])
+    is_disruptive = ends_work(text) or any(map(_DISRUPTIVE_WRITE.fullmatch, _split_text(text)))
+    objection = Reason.ACTION if operation.method == "POST" and not is_disruptive else Reason.UNSAFE
+    if is_action(text) or route.endswith("/run") or operation.method == "DELETE":
+        return objection
     if operation.method == "GET":
         return None
     if operation.method == "POST":
@@ -81,5 +102,5 @@ def find_objection(operation: Operation, document: ApiDocument, *, allows_writes
     else:
         is_safe = route.endswith("/{}")
     if not is_safe or any(map(_SIDE_EFFECT.fullmatch, split_words(unquote(route)))):
-        return Reason.UNSAFE
+        return objection
     return None if allows_writes else Reason.WRITE

@@ -57,6 +57,7 @@ class Service:
     def request(self, method: str, path: str, **options: Any) -> httpx.Response:
         """Returns the response, without following redirects. Its status may be NO_RESPONSE."""
         options.pop("name", None)  # Only Locust groups requests by name.
+        options["content"] = options.pop("data", None)  # The body is already encoded.
         self._client.cookies.clear()
         deadline = time.monotonic() + TIMEOUT_S
         content = bytearray()

@@ -4,21 +4,27 @@ The result has no id or account of the trial. It only says which response suppli
 """
 
 import contextlib
+import difflib
 import re
+import shlex
 import time
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
 import httpx
 
-from faultlab.load.api_calls import Call, Client, Id, Login, build_path
+from faultlab.load.api_calls import USER_NAME, Call, Client, Id, Login, build_path
+from faultlab.masking import Masker
 from faultlab.text import format_count, join_names
-from faultlab_cli.openapi.document import PARAMETER, ApiDocument, Operation, extract_noun
+from faultlab_cli.errors import CliError
+from faultlab_cli.openapi.document import PARAMETER, ApiDocument, Operation, extract_noun, split_words
 from faultlab_cli.openapi.ids import guess_ids, is_declared_id
-from faultlab_cli.openapi.login import list_logins
+from faultlab_cli.openapi.login import has_credential, list_logins
 from faultlab_cli.openapi.safety import LeftOut, Reason, find_objection
-from faultlab_cli.openapi.samples import UNIQUE, Fields, Sampler
+from faultlab_cli.openapi.samples import ID_WORDS, Fields, Sampler
+from faultlab_cli.openapi.scalars import UNIQUE
 from faultlab_cli.openapi.service import Service
+from faultlab_cli.terminal.escaping import escape_to_one_line
 
 MAX_PASS_S: Final = 90
 """The time limit for each of the two passes over the operations."""
@@ -26,10 +32,15 @@ SLOW_S: Final = 1.5
 """A slower operation would often exceed the default `requestTimeout` without any fault."""
 WORKER_WAIT_S: Final = 5
 """How long a new object may take to become readable."""
+MAX_QUOTE_LENGTH: Final = 300
 
 
 class Trial:
-    """The trial of one document. Only `run` sends requests."""
+    """The trial of one document. Only `run` sends requests.
+
+    A POST that is no create is tried only if `actions` names it, or if the service `is_isolated`: a copy with
+    fresh volumes and no route to the outside. Raises CliError if the document lacks one of the `actions`.
+    """
 
     def __init__(
         self,
@@ -50,19 +61,43 @@ class Trial:
         self.server_errors: dict[str, int] = {}
         """The 5xx status of each operation that got one and never a 2xx. Sign-ups and logins count too."""
         self._operations: list[Operation] = []
+        self._is_isolated = is_isolated
+        self._named_actions = actions
+        self._actions: set[str] = set()
+        posts = [operation.name for operation in document.operations if operation.method == "POST"]
+        for name in actions:
+            if name not in posts:
+                closest = "".join(
+                    f", such as '{post}'" for post in difflib.get_close_matches(name, posts, 1, 0)
+                )
+                raise CliError(
+                    escape_to_one_line(f"--send {name[:100]}: expected a POST of {document.source}{closest}")
+                )
         # Parents come before their children. A read comes before the writes beside it, because it must also
         # work on an empty copy.
         for operation in sorted(
             document.operations, key=lambda operation: (operation.path.count("{"), operation.method != "GET")
         ):
-            if reason := find_objection(operation, document, allows_writes=allows_writes):
+            reason = find_objection(operation, document, allows_writes=allows_writes)
+            is_named = operation.name in actions and reason in (Reason.ACTION, Reason.UNSAFE)
+            if is_named or (is_isolated and reason is Reason.ACTION):
+                self._actions.add(operation.name)
+                reason = None if allows_writes else Reason.WRITE
+            if reason:
                 self.left_out[operation.name] = reason
             else:
                 self._operations.append(operation)
+        self._operations.sort(key=lambda operation: operation.name in self._actions)
         self._reads = {
             operation.route: operation for operation in self._operations if operation.method == "GET"
         }
-        self._logins = list_logins(document) if allows_writes and not headers else []
+        self._logins = (
+            list_logins(document) if allows_writes and not has_credential(headers, document) else []
+        )
+        self._login_problem = ""
+        self._needs_credential = True
+        """Whether a 401 or a 403 is best solved by --header, and not by repairing the sign-up."""
+        self._last_responses: dict[str, httpx.Response] = {}
         self._client = Client(self._request, self.calls, dict(headers))
         self._own: dict[str, tuple[Id, ...]] = {}
         """The ids of objects that the load creates, by route. Writes use no others."""
@@ -104,6 +139,7 @@ class Trial:
         if started > self._deadline:
             raise LeftOut(Reason.NO_TIME)
         response = self._service.request(method, path, **options)
+        self._last_responses[f"{method} {name}"] = response
         if response.is_success:
             self.succeeded.add(f"{method} {name}")
             self.server_errors.pop(f"{method} {name}", None)
@@ -133,19 +169,48 @@ class Trial:
             self.calls[:] = [call for call in self.calls if call.name != name]
 
     def _log_in(self) -> None:
-        """Keeps the first login that opens a read which is refused without it, or any if there is none."""
+        """Keeps the first login that opens a refused read, or else the first that gets a credential."""
         if not self._logins:
             return
         reads = [Call(operation.name) for operation in self._reads.values() if not operation.item]
         refused = [call for call in reads if self._client.send(call).status_code in (401, 403)]
+        headers = self._client.headers
         for login in self._logins:
-            client = Client(self._request, self.calls, {})
-            if client.log_in(login) and (
+            sign_up = login.calls[0].name
+            if sign_up in self._last_responses and sign_up not in self.succeeded:
+                continue
+            client = Client(self._request, self.calls, dict(headers))
+            has_credential = client.log_in(login)
+            is_useful = has_credential and (
                 not refused or any(client.send(call).is_success for call in refused)
-            ):
+            )
+            if is_useful or not self.login:
+                self._note_login(login, client, refused[0].name if has_credential and refused else "")
+            if is_useful or (has_credential and not self.login):
                 self.login = login
                 self._client = client
+            if is_useful:
+                self._login_problem = ""
                 return
+
+    def _note_login(self, login: Login, client: Client, refused_read: str) -> None:
+        """Says at which step an attempt to log in failed, unless an earlier attempt got further."""
+        sign_up = login.calls[0].name
+        name = refused_read or (login.calls[-1].name if sign_up in self.succeeded else sign_up)
+        if self._login_problem and name == sign_up and not refused_read:
+            return
+        response = self._last_responses[name]
+        masker = Masker([client.password, *client.headers.values()], public=str(client.headers.get("Host")))
+        body = " ".join(masker.mask(response.text[: 20 * MAX_QUOTE_LENGTH]).split())[:MAX_QUOTE_LENGTH]
+        answer = f"{name} answered {response.status_code or 'nothing'}"
+        if response.is_success:  # The body may hold a credential under a name that the masker does not know.
+            answer += " with no token or cookie"
+        elif body:
+            answer += f": {body}"
+        step = "The load logs in, but" if refused_read else "The sign-up" if name == sign_up else "The login"
+        self._login_problem = f"{step} {answer}"
+        # Without a fault of the service, only an administrator or a verified account may get further.
+        self._needs_credential = response.is_success or response.status_code in (401, 403)
 
     def _try_operation(self, operation: Operation) -> None:
         """Adds the operation to the load if it succeeds with one of its sample bodies. Raises LeftOut."""
@@ -158,18 +223,20 @@ class Trial:
             source = ids[-1].source
             if name != self.document.items[operation.item][-1] and name in self._client.objects[source]:
                 ids = (*ids[:-1], Id(source, name))
-        if operation.item and not ids and operation.name not in self._sampled:
-            raise LeftOut(Reason.NO_ID)
         own_ids = {extract_noun(item): own[0] for item, own in self._own.items() if len(own) == 1}
+        values = ids or self._find_ids_by_name(operation, own_ids)
+        if operation.item and not values and operation.name not in self._sampled:
+            raise LeftOut(Reason.NO_ID)
+        allows_actions = self._is_isolated or operation.name in self._named_actions
         for fields in Fields:
-            sampler = Sampler(self.document, operation, own_ids, fields)
+            sampler = Sampler(self.document, operation, own_ids, fields, allows_actions=allows_actions)
             try:
                 call = sampler.build_call()
             except LeftOut:
                 if fields is Fields.FEW:
                     raise
                 continue  # The status of the smaller body remains the reason.
-            call = call._replace(ids=ids or call.ids)
+            call = call._replace(ids=values or call.ids, is_action=call.name in self._actions)
             if sampler.has_password:  # Hashing would take all of the service's CPU.
                 raise LeftOut(Reason.ACCOUNT)
             if call in self._tried:
@@ -185,6 +252,22 @@ class Trial:
                 self.calls.append(call)
                 self.left_out.pop(call.name, None)
                 return
+
+    def _find_ids_by_name(self, operation: Operation, own_ids: Mapping[str, Id]) -> tuple[Id | str, ...]:
+        """Returns the path's values if each parameter names the load's account or one of its own objects."""
+        values: list[Id | str] = []
+        for name in PARAMETER.findall(operation.path):
+            *words, last = split_words(name) or [""]
+            noun = extract_noun("".join(words))  # Such as `book` in /reviews/{book_uid}.
+            # An update or an action could rename or lock the account, which all users of the load share.
+            may_use_account = operation.method in ("GET", "POST") and operation.name not in self._actions
+            if self.login and USER_NAME.fullmatch(name) and may_use_account:
+                values.append("{account}")
+            elif noun and noun in own_ids and last in ID_WORDS:
+                values.append(own_ids[noun])
+            else:
+                return ()
+        return tuple(values)
 
     def _list_guesses(self, source: Operation) -> Iterator[tuple[str, tuple[Id, ...]]]:
         """Yields each route that may identify the source's objects, with each guess at its ids."""
@@ -274,20 +357,48 @@ class Trial:
             if call.name in unreliable:
                 self.calls[index] = call._replace(audit=None, shows="")
 
+    def list_candidates(self) -> list[str]:
+        """Returns the left-out operations that might reach a further service, the likeliest first.
+
+        Those that only lack permission have the option for it in parentheses.
+        """
+        used = self._list_used()
+        permitted = []
+        failed = []
+        for name, reason in self.left_out.items():
+            if name in used or reason in (Reason.UNSAFE, Reason.ACCOUNT):
+                continue
+            if reason is Reason.ACTION:
+                permitted.append(f"{name} (--send {shlex.quote(name)})")
+            elif reason is Reason.WRITE:
+                permitted.append(f"{name} (--allow-writes)")
+            else:
+                failed.append(name)
+        return [*permitted, *sorted(failed, key=lambda name: not name.startswith("POST"))]
+
+    def _list_used(self) -> set[str]:
+        """Returns the names of the operations that the load, its login or its audit sends."""
+        used = {call.name for call in [*self.calls, *(self.login.calls if self.login else ())]}
+        return used | {call.audit.name for call in self.calls if call.audit}
+
     def describe(self) -> Iterator[str]:
         """Yields how many operations the load covers, why it lacks the others, and what it audits."""
-        audited = {call.name: call.audit.name for call in self.calls if call.audit}
-        used = {call.name for call in [*self.calls, *(self.login.calls if self.login else ())]}
-        used.update(audited.values())
+        audited = [call.name for call in self.calls if call.audit]
+        used = self._list_used()
         total = format_count(len(self.document.operations), "operation")
         yield f"The load covers {len(used)} of {total} in {self.document.source}."
+        if self._login_problem:
+            yield self._login_problem
+        login_calls = {call.name for login in self._logins for call in login.calls}
         groups: dict[Reason | int, list[str]] = {}
         for name, reason in self.left_out.items():
             if name not in used:
-                groups.setdefault(reason, []).append(name[:100])
+                groups.setdefault(Reason.ACCOUNT if name in login_calls else reason, []).append(name[:100])
         for reason, names in groups.items():
             text = reason.value if isinstance(reason, Reason) else f"status {reason}"
-            advice = " (--header supplies a credential)" if reason in (401, 403) else ""
+            advice = (
+                " (--header supplies a credential)" if reason in (401, 403) and self._needs_credential else ""
+            )
             yield f"{len(names):5}  {text}{advice}: {join_names(names, limit=3)}"
         if self.document.unread_paths:
             yield f"Not counted: {format_count(self.document.unread_paths, 'path')}, malformed or external."

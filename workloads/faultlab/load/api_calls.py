@@ -6,17 +6,21 @@ those files, so the names in them must stay. The trial runs in the command line,
 
 import base64
 import contextlib
+import json
 import os
 import random
 import re
+import string
 import threading
 import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 from uuid import uuid4
 
 from faultlab.contract.audits import TIMEOUT_VARIABLE
+
+USER_NAME = re.compile("user_?name|login", re.I)
 
 
 class Id(NamedTuple):
@@ -32,6 +36,7 @@ class Id(NamedTuple):
 class Call(NamedTuple):
     """A request. Each time, {unique} and {uuid} in its values are replaced with new text.
 
+    {unique:8} is 8 new letters, for a short field. {account} is the user name with which the load signed up.
     With braces, a placeholder such as {password} is not masked as a secret in stored runs.
     """
 
@@ -43,6 +48,7 @@ class Call(NamedTuple):
     headers: Any = None
     audit: "Call | None" = None  # Reads what this call has created.
     shows: str = ""  # The text that the audit expects in the response.
+    is_action: bool = False  # Whether a POST may change the objects whose ids it gets.
 
 
 class Login(NamedTuple):
@@ -75,6 +81,38 @@ def read_fields(response: Any) -> dict[str, Any]:
     return fields or flatten(response.headers.get("Location", "").rstrip("/").rpartition("/")[2])
 
 
+def format_value(value: Any) -> str:
+    """Returns a value as it is written in a path, a query or a form, such as `true` for True."""
+    return value if isinstance(value, str) else json.dumps(value, default=str).strip('"')
+
+
+def encode_form(fields: Any) -> str:
+    """Returns a query or a form's body. A list repeats its name, None is left out, and text is kept."""
+    if isinstance(fields, str):
+        return fields
+    pairs = []
+    for name, value in fields.items() if isinstance(fields, dict) else fields:
+        items = value if isinstance(value, list | tuple) else [value]
+        pairs += [(name, format_value(item)) for item in items if item is not None]
+    return urlencode(pairs)
+
+
+def encode_body(value: Any, form: Any) -> tuple[bytes | None, dict[str, str]]:
+    """Returns the body with a form, or else with a JSON value, and the header that states its type."""
+    if isinstance(form, str | bytes):
+        return form.encode() if isinstance(form, str) else form, {}
+    if form:
+        return encode_form(form).encode(), {"Content-Type": "application/x-www-form-urlencoded"}
+    if value is not None:
+        return json.dumps(value).encode(), {"Content-Type": "application/json"}
+    return None, {}
+
+
+def _draw_letters(seed: str, count: int) -> str:
+    """Returns random lowercase letters, which are the same for the same seed."""
+    return "".join(random.Random(seed).choices(string.ascii_lowercase, k=count))
+
+
 class Client:
     """One user of the API, who remembers the ids in its responses."""
 
@@ -82,14 +120,18 @@ class Client:
         self.request = request
         self.calls = calls
         self.headers = headers
+        self._given_headers = dict(headers)
         self.objects: dict[str, dict[str, Any]] = {}
         self.acknowledged: list[tuple[str, str, str]] = []  # The create's name, a path, and its text.
         self.name = f"fl{uuid4().hex[:10]}"
         self.password = f"Aa1!{uuid4().hex[:16]}"
+        self.account = self.name
 
     def fork(self) -> "Client":
         """Returns a client with the same credential, which knows no objects yet."""
-        return Client(self.request, self.calls, self.headers)
+        client = Client(self.request, self.calls, self.headers)
+        client.account = self.account
+        return client
 
     def fill(self, value: Any, unique: str) -> Any:
         """Replaces the placeholders in a value. Raises LookupError if an id cannot be obtained."""
@@ -103,7 +145,8 @@ class Client:
             return [self.fill(item, unique) for item in value]
         if isinstance(value, str):
             value = value.replace("{unique}", unique).replace("{uuid}", str(uuid4()))
-            return value.replace("{password}", self.password)
+            value = re.sub(r"\{unique:(\d{1,3})\}", lambda match: _draw_letters(unique, int(match[1])), value)
+            return value.replace("{password}", self.password).replace("{account}", self.account)
         return value
 
     def send(self, call: Call, unique: str = "") -> Any:
@@ -111,11 +154,15 @@ class Client:
         method, route = call.name.split()
         unique = unique or f"fl{uuid4().hex[:10]}"
         # An update may rename its object, so it gets a new one that no other call and no audit uses.
-        owner = self.fork() if method in ("PUT", "PATCH") else self
+        owner = self.fork() if method in ("PUT", "PATCH") or call.is_action else self
         ids = owner.fill(list(call.ids), unique)
-        options = owner.fill({"params": call.params, "json": call.json, "data": call.data}, unique)
-        headers = self.fill(call.headers or {}, unique) | self.headers
-        response = self.request(method, build_path(call, ids), name=route, headers=headers, **options)
+        # The trial's httpx and the load's requests would each encode the values in their own way.
+        params, value, form = owner.fill([call.params, call.json, call.data], unique)
+        target = build_path(call, ids) + (f"?{encode_form(params)}" if params else "")
+        body, headers = encode_body(value, form)
+        headers |= self.fill(call.headers or {}, unique) | self.headers
+        headers = dict({name.lower(): (name, text) for name, text in headers.items()}.values())
+        response = self.request(method, target, name=route, headers=headers, data=body)
         if 200 <= response.status_code < 300:
             fields = read_fields(response) | {f"path:{index}": value for index, value in enumerate(ids)}
             self.objects[call.name] = fields | {"{unique}": unique}
@@ -131,13 +178,14 @@ class Client:
             self.send(random.choice(calls))
 
     def log_in(self, login: Login) -> bool:
-        """Signs up once, logs in, and sets the headers to the credential. Returns whether it got one."""
+        """Signs up once, logs in, and adds the credential to the headers. Returns whether it got one."""
         calls, header, prefix, is_basic = login
-        self.headers = {}
+        self.headers = dict(self._given_headers)
+        self.account = self.fill(find_user_name(calls[0]), self.name)
         if len(calls) == 1 or calls[0].name not in self.objects:
             response = self.send(calls[0], self.name)
         if is_basic:
-            credential = base64.b64encode(f"{self.name}:{self.password}".encode()).decode()
+            credential = base64.b64encode(f"{self.account}:{self.password}".encode()).decode()
             self.headers["Authorization"] = f"Basic {credential}"
         for call in calls[1:]:
             response = self.send(call, self.name)
@@ -148,13 +196,23 @@ class Client:
                 self.headers[header] = f"{prefix}{value}"
         if response.cookies:
             self.headers["Cookie"] = "; ".join(map("=".join, response.cookies.items()))
-        return bool(self.headers)
+        return self.headers != self._given_headers
+
+
+def find_user_name(sign_up: Call) -> str:
+    """Returns the value, with its placeholders, that a sign-up sends as the user's name."""
+    for fields in (sign_up.json, sign_up.data):
+        if isinstance(fields, dict):
+            for name, value in fields.items():
+                if USER_NAME.fullmatch(name):
+                    return str(value)
+    return "{unique}"
 
 
 def build_path(call: Call, ids: Sequence[Any]) -> str:
     """Returns the call's path with the ids in place of its parameters."""
     values = iter(ids)
-    return re.sub(r"\{.*?\}", lambda _: quote(str(next(values)), safe=""), call.name.split()[1])
+    return re.sub(r"\{.*?\}", lambda _: quote(format_value(next(values)), safe=""), call.name.split()[1])
 
 
 class Api:
@@ -179,6 +237,7 @@ class Api:
 
         client = Client(request, self.calls, self.headers)
         client.acknowledged = self.acknowledged
+        client.account = (self._account or client).account
         return client
 
     def log_in(self, host: str) -> None:
@@ -190,7 +249,7 @@ class Api:
             return requests.request(method, host + path, timeout=20, allow_redirects=False, **options)
 
         if self._login and not self._login_lock.locked():
-            self._account = self._account or Client(request, [], {})
+            self._account = self._account or Client(request, [], dict(self.headers))
             with self._login_lock, contextlib.suppress(requests.RequestException):
                 if self._account.log_in(self._login):
                     self.headers.update(self._account.headers)
