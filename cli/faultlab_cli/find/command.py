@@ -4,7 +4,7 @@ import contextlib
 import os
 import random
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
@@ -14,6 +14,7 @@ from rich.console import Console
 from rich.text import Text
 
 from faultlab.contract.labels import CHAOS
+from faultlab.text import join_names
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import Kube
@@ -338,6 +339,16 @@ class FindCommand:
             def show_progress(text: str) -> None:
                 status.update(Text(f"{format_clock(started + budget_s - time.monotonic())} left  {text}"))
 
+            def reduce_load(limited: Collection[str]) -> Subject | None:
+                dropped = generator.drop(limited) if generator and subject.has_generated_load else []
+                if not dropped:
+                    return None
+                results.add_note(
+                    f"Because of a rate limit (429), the load no longer sends {join_names(dropped)}."
+                )
+                self._print(results.notes[-1])
+                return subject.use_generated_load(supplied, [*dropped, *subject.left_out_operations])
+
             runner = ClusterRunner(
                 kube, operator, subject, folder, self.console, show_progress, open_page=self.open_page
             )
@@ -347,9 +358,10 @@ class FindCommand:
                 if generator and (file := generator.generate(folder, self._print)):
                     # A word from the document may be the name of a local file, which must not be sent along.
                     request = replace(request, locustfile=file, exclude=("*",))
-                    subject = subject.use_generated_load(
-                        stack.enter_context(supply_headers(kube, subject.namespace, self.headers, request))
+                    supplied = stack.enter_context(
+                        supply_headers(kube, subject.namespace, self.headers, request)
                     )
+                    subject = subject.use_generated_load(supplied, generator.list_candidates())
                     results.notes += generator.notes
                     started = time.monotonic()
                 Search(
@@ -359,6 +371,7 @@ class FindCommand:
                     results,
                     allows_data_loss=self.allows_data_loss,
                     chooses_users=self._chooses_users(subject),
+                    reduce_load=reduce_load,
                 ).run()
             except KeyboardInterrupt as interrupt:
                 results.stop(str(interrupt) or "it was interrupted")

@@ -167,3 +167,5 @@ def describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str
             busy |= {link.caller, link.callee}
         if idle := [member.name for member in subject.members if member.name not in busy]:
             yield f"The load causes no work in {', '.join(idle)}, so no fault was aimed there."
+            if operations := join_names(subject.left_out_operations, limit=8):
+                yield f"These left-out operations might reach {join_names(idle)}: {operations}."

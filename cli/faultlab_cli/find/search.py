@@ -8,7 +8,7 @@ reproducers, to the survived faults at full length, and to pairs.
 import contextlib
 import math
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -49,8 +49,11 @@ class Search:
         *,
         allows_data_loss: bool = False,
         chooses_users: bool = False,
+        reduce_load: Callable[[Collection[str]], Subject | None] = lambda _: None,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
+        """`reduce_load` returns the subject with a load that lacks some endpoints, or None if it cannot."""
+        self._reduce_load = reduce_load
         self._subject, self._results, self._allows_data_loss = subject, results, allows_data_loss
         self._builder = TrialBuilder(subject)
         self._session = Session(
@@ -82,16 +85,16 @@ class Search:
     def _watch(self) -> Observation:
         """Runs the subject without faults, and returns that run. Raises Stopped unless it passes."""
         trial = self._builder.build_control("Watch the system without faults", self._session.draw_seed())
-        control = self._session.run(trial, "control")
+        control = self._run_control(trial)
         if self._chooses_users and not control.violations and (users := self._builder.choose_users(control)):
             purpose = f"Watch it with {users} users, to get enough requests"
-            busier = self._session.run(replace(trial, users=users), "control", purpose=purpose)
+            busier = self._run_control(replace(trial, users=users), purpose)
             if busier.verdict == "Pass" or busier.proofs:
                 control, trial, self._builder.users = busier, replace(trial, users=users), users
             else:
                 self._session.doubt_health()
         if control.verdict == "Inconclusive" and doubts.NOT_STARTED.name not in control.doubts:
-            control = self._session.run(trial, "control")
+            control = self._run_control(trial)
         self._session.control = control
         if control.verdict == "Pass":
             return control
@@ -107,6 +110,15 @@ class Search:
                 self._conclude()
             raise Stopped("the system fails without any fault, so faults would show nothing new")
         raise Stopped(f"the run without faults did not pass: {'; '.join(control.reasons)}")
+
+    def _run_control(self, trial: Trial, purpose: str = "") -> Observation:
+        """Runs the trial without faults, and repeats it without the operations that meet a rate limit."""
+        control = self._session.run(trial, "control", purpose=purpose)
+        while control.rate_limited and (subject := self._reduce_load(control.rate_limited)):
+            self._subject = subject
+            self._session.replace_subject(subject)
+            control = self._session.run(trial, "control", purpose="Watch it again, without those operations")
+        return control
 
     def _plan(self, control: Observation) -> None:
         """Lists the experiments that suit what the control showed. Results of an earlier call are kept."""

@@ -178,6 +178,10 @@ class Session:
                 return replace(observation, violations=others)
         return observation
 
+    def replace_subject(self, subject: Subject) -> None:
+        """Makes the later runs use a subject that differs only in its load."""
+        self._subject = subject
+
     def doubt_health(self) -> None:
         """Makes the next `restore` check a running subject, although its latest run has passed."""
         if self._health == "healthy" and not self._subject.is_disposable:

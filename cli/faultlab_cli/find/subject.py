@@ -101,11 +101,13 @@ class Subject:
     is_copy: bool = False
     """Whether the lab has started the workloads from a Compose file, and so may destroy their data."""
     has_generated_load: bool = False
+    left_out_operations: Sequence[str] = ()
+    """The operations that a generated load lacks, and that might reach a further workload."""
 
-    def use_generated_load(self, request: RunRequest) -> "Subject":
+    def use_generated_load(self, request: RunRequest, left_out: Sequence[str] = ()) -> "Subject":
         """Returns the subject with the request that names a generated Locust file. Raises CliError."""
         source = _apply_options(self.source.written, request, self.source.notes)
-        return replace(self, source=source, has_generated_load=True)
+        return replace(self, source=source, has_generated_load=True, left_out_operations=left_out)
 
     def build_data_rule(self, not_http: Collection[str] = (), *, allows_data_loss: bool = False) -> DataRule:
         """Returns the rule that decides what may be done. `not_http` were seen to use another protocol."""

@@ -4,7 +4,7 @@ import contextlib
 import os
 import re
 import secrets
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -19,6 +19,7 @@ from faultlab_cli.cluster.remote import Forwarder, build_api_server
 from faultlab_cli.discovery.service_ports import ServicePort, list_probe_paths
 from faultlab_cli.errors import CliError
 from faultlab_cli.openapi.document import ApiDocument, is_local_path
+from faultlab_cli.openapi.ids import omit_calls
 from faultlab_cli.openapi.locustfile import name_variables, render_locustfile, save_locustfile
 from faultlab_cli.openapi.service import Service
 from faultlab_cli.openapi.trial import Trial
@@ -205,8 +206,29 @@ class LoadGenerator:
         return self._save([Call(f"GET {page}") for page in pages], None, folder)
 
     def _save(self, calls: Sequence[Call], login: Login | None, folder: Path) -> Path:
-        text = render_locustfile(calls, login, self._headers, self._options.host_header)
-        return save_locustfile(text, folder)
+        file = save_locustfile(self._render(calls, login), folder)
+        self._saved = (calls, login, file)
+        return file
+
+    def _render(self, calls: Sequence[Call], login: Login | None) -> str:
+        return render_locustfile(calls, login, self._headers, self._options.host_header)
+
+    def drop(self, names: Collection[str]) -> list[str]:
+        """Removes these calls from the saved Locust file, and those that need their ids. Returns all of them.
+
+        It removes none if that would leave the load empty.
+        """
+        calls, login, file = self._saved
+        kept = omit_calls(calls, names)
+        if not kept or len(kept) == len(calls):
+            return []
+        file.write_bytes(self._render(kept, login).encode())
+        self._saved = (kept, login, file)
+        return [call.name for call in calls if call not in kept]
+
+    def list_candidates(self) -> list[str]:
+        """Returns the left-out operations that might reach a service which gets no work."""
+        return list(map(escape_to_one_line, self._trial.list_candidates())) if self._trial else []
 
     def _is_root_missing(self) -> bool:
         """Returns whether `/` is seen to answer 404. The default load needs no right to forward ports."""

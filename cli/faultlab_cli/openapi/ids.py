@@ -2,9 +2,9 @@
 
 import itertools
 from collections.abc import Collection, Sequence
-from typing import Final
+from typing import Any, Final
 
-from faultlab.load.api_calls import Id
+from faultlab.load.api_calls import Call, Id
 from faultlab_cli.openapi.document import Operation, extract_noun, split_words
 
 MAX_GUESSES: Final = 6
@@ -45,3 +45,21 @@ def is_declared_id(source: Operation, item: str, parameter: str, field: str) -> 
     if len(field_words) > 1 and extract_noun(field_words[0]) in ("data", extract_noun(item)):
         del field_words[0]
     return item == source.route + "/{}" and field_words in (words, words[-1:])
+
+
+def omit_calls(calls: Sequence[Call], names: Collection[str]) -> list[Call]:
+    """Returns the calls that have none of these names, and need no id from an omitted call."""
+    kept = [call for call in calls if call.name not in names]
+    dependent = [
+        call.name for call in kept if _refers_to([call.ids, call.params, call.json, call.data], names)
+    ]
+    return omit_calls(kept, dependent) if dependent else kept
+
+
+def _refers_to(value: Any, sources: Collection[str]) -> bool:
+    """Returns whether a value contains an id that one of these calls supplies."""
+    if isinstance(value, Id):
+        return value.source in sources
+    if isinstance(value, dict):
+        value = list(value.values())
+    return isinstance(value, list | tuple) and any(_refers_to(item, sources) for item in value)

@@ -54,14 +54,13 @@ def list_logins(document: ApiDocument) -> list[Login]:
 
 def _use_account(login: Call) -> Call:
     """Returns the login with the user name of the sign-up, whose schema may have made that name shorter."""
-    place = "data" if login.data else "json"
-    fields = getattr(login, place)
+    fields = login.data or login.json
     if not isinstance(fields, dict):
         return login
     names = {
         name: "{account}" for name, value in fields.items() if USER_NAME.fullmatch(name) and value != EMAIL
     }
-    return login._replace(**{place: fields | names})
+    return login._replace(data=fields | names) if login.data else login._replace(json=fields | names)
 
 
 def _list_calls(document: ApiDocument, pattern: re.Pattern[str]) -> Iterator[Call]:

@@ -373,7 +373,7 @@ class Trial:
             elif reason is Reason.WRITE:
                 permitted.append(f"{name} (--allow-writes)")
             else:
-                failed.append(name)
+                failed.append(name[:100])
         return [*permitted, *sorted(failed, key=lambda name: not name.startswith("POST"))]
 
     def _list_used(self) -> set[str]:
