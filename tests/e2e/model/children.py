@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from faultlab.contract.load import PROGRESS, TOKEN_DIGEST
+from faultlab_operator.systems.raft.membership.refusals import REFUSED_AS
 
 from tests.e2e.lab import NAMESPACE, Lab
 
@@ -24,6 +25,9 @@ _OWN_VARIABLES = (PROGRESS, TOKEN_DIGEST)
 """Variables of a load's pod: the counts of its earlier pods, and what follows from the LoadTest's uid."""
 _OWN_FIELDS = re.compile(r"ConfigMap/\S+ config.json (seed|keyPrefix|members \d+ id)")
 """The paths of values that follow from a LoadTest's uid, or from when a member joined its cluster."""
+_FORMER_ID = re.compile(rf"Pod/\S+ annotations {REFUSED_AS}")
+"""A replaced member keeps its pod if the kubelet restarts it first. The pod's last exit is then still the
+refusal, and only this annotation tells the operator that the refusal concerns an earlier id."""
 
 
 def list_objects(lab: Lab, system_kind: str) -> Objects:
@@ -74,7 +78,11 @@ def describe_children(objects: Objects) -> dict[str, Any]:
                 content[file] = json.loads(text) if file.endswith(".json") else text
         values[name] = "exists"
         values.update(_flatten(name, json.loads(_UID.sub("UID", json.dumps(content)))))
-    return {path: value for path, value in values.items() if not _OWN_FIELDS.fullmatch(path)}
+    return {
+        path: value
+        for path, value in values.items()
+        if not (_OWN_FIELDS.fullmatch(path) or _FORMER_ID.fullmatch(path))
+    }
 
 
 def _flatten(path: str, value: Any) -> Iterator[tuple[str, Any]]:
