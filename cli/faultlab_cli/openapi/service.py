@@ -68,8 +68,8 @@ class Service:
             ) as response,
         ):
             if response.is_server_error:
-                # Uvicorn hangs up after a crash. An unread body keeps the connection from being reused.
-                return httpx.Response(response.status_code)
+                # Uvicorn hangs up after a crash. A body that is not read to its end closes the connection.
+                return httpx.Response(response.status_code, content=next(response.iter_bytes(), b""))
             if "event-stream" in response.headers.get("Content-Type", ""):
                 return httpx.Response(NO_RESPONSE)
             for chunk in response.iter_bytes():

@@ -121,3 +121,8 @@ def test_users_who_only_get_401_at_the_end_are_logged_out(tmp_path, status, is_l
     answer = Answer(3 * MS, "fail", status, f"status: {status}")
     sample = service_run(between(BEGINS, 2 * HEALED, answer), BOUNDS)
     assert observe(judged(sample, tmp_path), tmp_path, 30).ends_logged_out == is_logged_out
+
+
+def test_an_endpoint_that_answered_429_is_rate_limited(tmp_path):
+    sample = service_run(between(BEGINS, HEALED, UNAVAILABLE._replace(status=429), "POST /order"), BOUNDS)
+    assert observe(judged(sample, tmp_path), tmp_path, 30).rate_limited == {"POST /order"}

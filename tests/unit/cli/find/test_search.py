@@ -505,3 +505,15 @@ def test_the_summary_and_junit_show_what_was_survived_failed_and_not_tested(tmp_
     suite = ElementTree.parse(tmp_path / "junit.xml").getroot()[0]
     assert (suite.get("failures"), suite.get("errors")) == ("2", "0")
     assert len(suite.findall("testcase/skipped")) == int(suite.get("skipped")) > 0
+
+
+def test_the_search_goes_on_with_a_load_that_avoids_a_rate_limit(tmp_path):
+    limited = replace(fail("errorRate"), rate_limited={"GET /jars"})
+    reduced = replace(make_shop(warmUp={"duration": "7s"}), left_out_operations=["GET /jars"])
+    lab = Lab(tmp_path, lambda _: limited)
+    assert "did not pass" in lab.search(make_shop(), 60).stopped
+    lab = Lab(tmp_path, lambda _: replace(PASS, traffic=SHOP_TRAFFIC) if lab.labels[1:] else limited)
+    results = lab.search(make_shop(), 120, reduce_load=lambda _: reduced)
+    assert lab.scenarios[1]["spec"]["warmUp"] == {"duration": "7s"}
+    assert not results.stopped
+    assert_mentions("\n".join(results.notes), "might reach bank: GET /jars")

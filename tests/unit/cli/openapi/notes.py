@@ -119,9 +119,9 @@ def serve(api):
             server.shutdown()
 
 
-def run_trial(api, *, allows_writes=True):
+def run_trial(api, *, allows_writes=True, headers=None, **options):
     with serve(api) as client:
         service = Service(client, {})
-        trial = Trial(service.find_document(), {}, allows_writes=allows_writes)
+        trial = Trial(service.find_document(), headers or {}, allows_writes=allows_writes, **options)
         trial.run(service)
     return trial

@@ -147,3 +147,16 @@ def test_ctrl_c_during_the_cleanup_still_cleans_up_and_prints_the_summary(lab):
     close.side_effect = [KeyboardInterrupt, None]
     assert "Report of the search" in find()
     assert close.call_count == 2
+
+
+def test_a_rate_limited_call_leaves_the_file_with_those_that_need_its_ids(lab):
+    def search():
+        reduce_load = lab.search.call_args.kwargs["reduce_load"]
+        subject = reduce_load({"POST /notes"})
+        assert subject.load["locustfile"]["inline"] == lab.file.read_text()
+        assert "POST /notes" in subject.left_out_operations
+        assert reduce_load({"GET /notes"}) is None
+
+    lab.search.return_value.run.side_effect = search
+    assert_mentions(find("--allow-writes"), "429", "no longer sends POST /notes")
+    assert lab.file.read_text().count("Call('") == 1

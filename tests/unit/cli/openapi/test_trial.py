@@ -12,7 +12,6 @@ import pytest
 from faultlab.contract.locustfile.masking import mask_source
 from faultlab.load.api_calls import Id
 from faultlab.masking import Masker
-from faultlab_cli.openapi import trial as trial_module
 from faultlab_cli.openapi.locustfile import render_locustfile, save_locustfile
 from faultlab_cli.openapi.safety import Reason
 from faultlab_cli.openapi.service import Service
@@ -34,12 +33,6 @@ user.create()
 user.call()
 locustfile.acknowledged_creates_are_readable(environment)
 """
-
-
-@pytest.fixture(autouse=True)
-def no_waiting(monkeypatch):
-    monkeypatch.setattr(trial_module, "WORKER_WAIT_S", 0)
-    monkeypatch.setattr(trial_module, "SLOW_S", 60)
 
 
 def test_without_permission_it_only_reads_and_says_why_operations_are_missing():
@@ -185,10 +178,11 @@ def test_it_logs_in_with_basic_authentication_or_a_cookie(scheme):
     assert "POST /notes" in [call.name for call in run_trial(api).calls if call.audit]
 
 
-def test_a_server_error_stays_unread_so_that_its_connection_is_not_reused():
-    response = httpx.Response(500, content=iter([b"crashed"]))
+def test_a_server_error_is_not_read_to_its_end_so_that_its_connection_is_not_reused():
+    chunks = iter([b"crashed", b"again"])
+    response = httpx.Response(500, content=chunks)
     with httpx.Client(
         base_url="http://api.invalid", transport=httpx.MockTransport(lambda _: response)
     ) as client:
-        assert Service(client, {}).request("GET", "/").status_code == 500
-    assert not response.is_stream_consumed
+        assert Service(client, {}).request("GET", "/").text == "crashed"
+    assert list(chunks) == [b"again"]

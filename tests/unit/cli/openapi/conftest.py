@@ -1,0 +1,11 @@
+"""Keeps the trial's tests independent of the machine's speed."""
+
+import pytest
+
+from faultlab_cli.openapi import trial
+
+
+@pytest.fixture(autouse=True)
+def no_waiting(monkeypatch):
+    monkeypatch.setattr(trial, "WORKER_WAIT_S", 0)
+    monkeypatch.setattr(trial, "SLOW_S", 60)
