@@ -201,8 +201,7 @@ def test_auditing_a_service(reader: Reader) -> None:
     )
 
 
-def test_the_export_of_a_uv_workspace_can_be_installed(reader: Reader) -> None:
-    (export,) = re.findall(r"`(uv export .*?)`", (DOCS / "images.md").read_text())
+def test_a_uv_workspace_can_be_installed(reader: Reader) -> None:
     member = reader.folder / "workspace" / "member"
     member.mkdir(parents=True)
     (member.parent / "pyproject.toml").write_text('[tool.uv.workspace]\nmembers = ["member"]\n')
@@ -211,7 +210,7 @@ def test_the_export_of_a_uv_workspace_can_be_installed(reader: Reader) -> None:
         '[build-system]\nrequires = ["setuptools"]\nbuild-backend = "setuptools.build_meta"\n'
     )
     reader.enter(member.parent)
-    reader.shell(export)
+    reader.shell("uv lock")
     assert "with no packages" not in reader.shell("faultlab images add workspace .")
 
 

@@ -10,12 +10,12 @@ from functools import cached_property, partial
 from pathlib import Path
 
 from faultlab_embedded.images.build import Progress, no_progress
-from faultlab_embedded.images.cache import CODE, PACKAGES
+from faultlab_embedded.images.cache import CODE, PACKAGES, Cache
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.folders import files, indexes, logins, packages, recipe
 from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.registry import Folder
-from faultlab_embedded.images.folders.stage import Stage
+from faultlab_embedded.images.folders.stage import Export, Install, Stage
 from faultlab_embedded.images.image import STANDARD_PATH, Image
 from faultlab_embedded.images.resolution import Resolution
 from faultlab_embedded.images.resolver import Resolver
@@ -23,6 +23,10 @@ from faultlab_embedded.images.settings import ImageSettings
 from faultlab_embedded.images.versions import format_version
 
 _MAX_SKIPPED_SHOWN = 8
+_SCRIPTS = str(Path(__file__).parent.parent / "scripts" / "folder")
+"""Stand-ins for `uv run`, `poetry run` and `nc -z`."""
+_PROJECT_FILES = ("/pyproject.toml", "/setup.py", "/setup.cfg", ".lock", ".txt")
+"""The files that may say what a project needs, and which commands it has."""
 
 
 @dataclass(frozen=True)
@@ -54,15 +58,7 @@ class BuiltImage:
 
         The key includes the indexes, so that packages from one index never substitute for those from another.
         """
-        installs = [
-            (
-                install.arguments,
-                files.fingerprint(install.files, install.directory),
-                install.variables,
-                *install.uninstalls,
-            )
-            for install in self.stage.installs
-        ]
+        installs = [_build_install_key(install) for install in self.stage.installs]
         sources = _read_machine_sources(self.folder) if installs else []
         return (
             self.cache
@@ -99,8 +95,8 @@ class BuiltImage:
         )
         return Image(
             pattern=self.name,
-            path=(f"{environment}/bin", *extra_path),
-            keep_visible=(environment, str(Path(self.interpreter).parent.parent)),
+            path=(_SCRIPTS, f"{environment}/bin", *extra_path),
+            keep_visible=(_SCRIPTS, environment, str(Path(self.interpreter).parent.parent)),
             command=stage.command,
             env=env,
             entrypoint=stage.entrypoint,
@@ -132,11 +128,13 @@ def build(settings: ImageSettings, name: str, folder: Folder, progress: Progress
         pip_install._replace(variables={**folder.pip_variables, **pip_install.variables})
         for pip_install in stage.installs
     ]
-    install = partial(packages.install, built.interpreter, installs, progress)
     try:
         for pip_install in installs:
             logins.check(pip_install)
-        resolver.cache.fill(built.packages, install, progress)
+        if not built.packages.exists():
+            prepared = [_fetch_export_tool(built, pip_install, progress) for pip_install in installs]
+            install = partial(packages.install, built.interpreter, prepared, progress)
+            resolver.cache.fill(built.packages, install, progress)
         resolver.cache.fill(built.code, lambda staging, _: files.write(stage.files, staging))
     except (ImageError, OSError, ValueError) as error:
         variables = stage.variables | folder.pip_variables | folder.build_args
@@ -160,6 +158,35 @@ def find_built(settings: ImageSettings, name: str, folder: Folder) -> BuiltImage
             if built.packages.exists():
                 return built
     return None
+
+
+def _build_install_key(install: Install) -> list[object]:
+    """Returns everything that decides the result of an install, except the user's own settings."""
+    tree = install.files
+    if install.is_editable:
+        tree = {path: file for path, file in tree.items() if path.endswith(_PROJECT_FILES)}
+    key: list[object] = [
+        install.arguments,
+        files.fingerprint(tree, install.directory),
+        install.variables,
+        *install.uninstalls,
+    ]
+    return [*key, install.export, install.directory] if install.export or install.is_editable else key
+
+
+def _fetch_export_tool(built: BuiltImage, install: Install, progress: Progress) -> Install:
+    """Returns the install with the path of its export's program, which gets an environment of its own.
+
+    The program comes from the user's own index. Raises ImageError and OSError.
+    """
+    if not install.export:
+        return install
+    tools, (program, *arguments) = install.export
+    environment = built.cache / PACKAGES / _hash_cache_key([built.interpreter, tools])
+    tool_install = Install(tools, "/", {}, (), built.folder.pip_variables, ())
+    fill = partial(packages.install, built.interpreter, [tool_install], progress)
+    Cache(built.cache).fill(environment, fill, progress)
+    return install._replace(export=Export(tools, (str(environment / "bin" / program), *arguments)))
 
 
 def _read_stage(name: str, folder: Folder) -> Stage:

@@ -8,19 +8,23 @@ from contextlib import suppress
 from dataclasses import replace
 
 from faultlab_embedded.images.folders import (
-    base_image,
     dockerfile,
     index_hints,
     indexes,
     installs,
     missing_arguments,
+    projects,
 )
-from faultlab_embedded.images.folders.files import find_matching, get_subtree, put
+from faultlab_embedded.images.folders.files import find_matching, put
 from faultlab_embedded.images.folders.shell import Shell
 from faultlab_embedded.images.folders.stage import FIRST_UID
 
 _PIP = re.compile(r"(?:python[\d.]* -m )?(uv )?pip[\d.]* (install|uninstall|wheel|download|config) ")
 _VENV = re.compile(r"(?:python[\d.]* -m (?:venv|virtualenv)|virtualenv|uv venv) ")
+_SETUP = re.compile(r"python[\d.]* (?:\./)?setup\.py (?:-q |build )*(install|develop) (?:--user )?$")
+_POETRY_SETTING = re.compile(r"poetry config (?:--local )?((?:virtualenvs|installer)\.\S+) (\S+) ")
+_UNKNOWN_OPTIONS = re.compile(r"--config-file|`|\$\((?!\s*(?:test|if|echo|\[+)\s)")
+"""Does not match the common `$(test "$ENV" = production && echo --no-dev)`, whose output is visible."""
 _NEEDS_A_SHELL = re.compile(r"\$\(|`|\||[<>](?!=)|&")
 _ASSIGNMENT = re.compile(r"[A-Za-z_]\w*=")
 _TO_PIP_CONF = re.compile(r"""(>>?)\s*("?[^\s>]*/pip\.conf"?)(?=\s*(?:<<\S+)?$)""")
@@ -41,6 +45,10 @@ def apply_script(shell: Shell, script: str) -> list[str]:
     depth, is_rest_conditional = 0, False
     for command in dockerfile.split_commands(script):
         change = dockerfile.count_nesting_change(command)
+        # The branches of a conditional differ in their groups of packages, so those of all are installed.
+        if _apply_project_tool(shell, dockerfile.strip_keywords(command), script):
+            depth = max(0, depth + change)
+            continue
         if depth == 0 and change <= 0 and not is_rest_conditional:
             if not _apply(shell, command):
                 skipped.append(_summarize(command))
@@ -63,6 +71,48 @@ def apply_script(shell: Shell, script: str) -> list[str]:
             is_rest_conditional |= bool(_AFFECTS_THE_REST.search(inner))
         depth = max(0, depth + change)
     return list(dict.fromkeys(skipped))
+
+
+def _apply_project_tool(shell: Shell, command: str, script: str) -> bool:
+    """Applies a command with which uv or Poetry installs or exports a project. Returns False for any other.
+
+    Options that only a shell could compute are left out, as is the rest of a pipeline. `script` is the whole
+    RUN line, in which a `$(...)` may continue.
+    """
+    start = re.split(r"\|(?![^(]*\))|\d?>", re.sub(r"\$\([^()]*\)", "", command))[0]
+    try:
+        words = dockerfile.expand_words(start, shell.variables)
+    except ValueError:
+        return False
+    assigned, words = _split_assignments(words)
+    line = re.sub(r"^\S*/|^\S*python[\d.]* -m ", "", " ".join(words), count=1)
+    tool = projects.COMMAND.match(line)
+    if not tool:
+        return False
+    shell = replace(
+        shell,
+        variables=shell.variables | assigned,
+        missing=missing_arguments.update_after_assignments(shell.missing, command, assigned),
+    )
+    for argument in missing_arguments.find_in_index_options(shell.missing, command):
+        shell.add_index_hint(missing_arguments.describe("an index option", argument))
+    if _UNKNOWN_OPTIONS.search(command) or (
+        "$(" in command and index_hints.mentions_index(script, shell.stage)
+    ):
+        shell.add_index_hint(f"options of {tool['tool']} that are computed or in a file")
+    # Only the options that choose packages are interpreted. Any other may choose an index.
+    index_hints.record_skipped_command(shell, command, f"{tool['tool']} {tool['action']}")
+    return projects.add_install(shell, tool, words)
+
+
+def _split_assignments(words: Sequence[str]) -> tuple[dict[str, str], list[str]]:
+    """Returns the variables that the first words of a command assign, and its other words."""
+    rest = list(words[1:] if words and words[0] in ("export", "env") else words)
+    assigned: dict[str, str] = {}
+    while rest and _ASSIGNMENT.match(rest[0]):
+        name, _, value = rest.pop(0).partition("=")
+        assigned[name] = value
+    return assigned, rest
 
 
 def _record_skipped(shell: Shell, command: str, summary: str) -> None:
@@ -109,11 +159,7 @@ def _apply(shell: Shell, command: str) -> bool:
     if words is None:
         return False
     is_export = words[0] == "export"
-    words = words[1:] if words[0] in ("export", "env") else words
-    assigned: dict[str, str] = {}
-    while words and _ASSIGNMENT.match(words[0]):
-        name, _, value = words.pop(0).partition("=")
-        assigned[name] = value
+    assigned, words = _split_assignments(words)
     missing = missing_arguments.update_after_assignments(shell.missing, command, assigned)
     if is_export or not words:
         shell.variables |= assigned
@@ -138,7 +184,16 @@ def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
         return _apply_pip(shell, words, subcommand=pip[2], by_uv=bool(pip[1]))
     if venv := _VENV.match(line):
         subcommand_length = len(venv[0].split()) - 1  # Such as `-m venv`, which follow the program.
-        return _make_environment(shell, _get_operands(arguments[subcommand_length:]))
+        paths = [".venv", *_get_operands(arguments[subcommand_length:])]
+        return stage.add_environment(shell.resolve_path(paths[-1]))
+    if setup := _SETUP.match(line):
+        index_hints.record_setuptools_indexes(shell)
+        project = ["-e", "."] if setup[1] == "develop" else ["."]
+        return installs.add_install(shell, project, by_uv=False, only_builds=False)
+    if setting := _POETRY_SETTING.match(line):
+        if setting[1] == "virtualenvs.in-project":
+            shell.variables[projects.IN_PROJECT] = stage.args[projects.IN_PROJECT] = setting[2]
+        return True
     operands = _get_operands(arguments)
     if program == "cd" and operands:
         shell.directory = shell.resolve_path(operands[0])
@@ -171,18 +226,6 @@ def _apply_pip(shell: Shell, words: Sequence[str], *, subcommand: str, by_uv: bo
     if subcommand == "uninstall":
         return installs.add_uninstall(shell, arguments)
     return installs.add_install(shell, arguments, by_uv=by_uv, only_builds=subcommand != "install")
-
-
-def _make_environment(shell: Shell, operands: Sequence[str]) -> bool:
-    """Adds a virtual environment to the stage. Returns False if it would hide files of the image."""
-    stage = shell.stage
-    path = shell.resolve_path(operands[-1] if operands else ".venv")
-    if any(get_subtree(stage.files, path).values()):
-        return False
-    stage.environments.append(path)
-    for directory in base_image.list_python_directories(path, stage.python):
-        stage.add_directory(directory)
-    return True
 
 
 def _parse_new_directories(shell: Shell, arguments: Sequence[str]) -> list[str]:

@@ -14,6 +14,8 @@ from typing import NamedTuple
 MAX_FILES = 20_000
 MAX_BYTES = 256 << 20
 """The limit on an image's total size, since each container gets its own copy of the files."""
+_MODIFIED_AT_S = 946_684_800
+"""The time of an image's files, in the year 2000. A recent file would count as a container's write."""
 _NEVER_COPIED = (".git", "__pycache__")
 _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
 _BYTE_ORDER_MARKS = {
@@ -100,6 +102,7 @@ def write(tree: Tree, root: Path) -> None:
         if file:
             shutil.copyfile(file.source, target)
             target.chmod(0o755 if file.executable else 0o644)
+            os.utime(target, (_MODIFIED_AT_S, _MODIFIED_AT_S))
             if _hash_file(target) != file.digest:
                 raise OSError(f"{file.source} changed while it was being copied")
 

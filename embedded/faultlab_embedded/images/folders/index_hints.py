@@ -25,8 +25,9 @@ _INDEX_WORDS = re.compile(
     r"|codeartifact\s+login"
 )
 _WHEEL_FOLDER_WORDS = re.compile(r"find-links|(?<!diff )--no-index|\b(?:PIP|UV)_(?:FIND_LINKS|NO_INDEX)")
+_SETUPTOOLS_WORDS = re.compile(r"index[_-]url|(?:find|dependency)[_-]links(?!\s*=\s*\[\s*\])")
 _INSTALL = re.compile(
-    r"\b(?:pip[\d.]*|uv)\s[^|(\n]{0,200}?\b(?:install|wheel|download|sync|compile)\b([^|(\n]*)"
+    r"\b(?:pip[\d.]*|uv)\s[^|(\n]{0,200}?\b(?:install|wheel|download|sync|compile|export)\b([^|(\n]*)"
 )
 _MAKES_WHEELS = re.compile(r"\bpip[\d.]*\s+(?:-\S+\s+){0,9}(?:wheel|download)\b")
 _PROJECT_TOOLS = re.compile(r"(?<![\w.-])(?:uv|poetry|pdm|pipenv|micropipenv|rye)\s")
@@ -105,6 +106,13 @@ def record_project_indexes(shell: Shell, files: Tree, directories: Sequence[str]
         # The tools search upwards from their directory; uv also reads /etc/uv and ~/.config/uv.
         if any(_is_within(directory, parent) for directory in directories) or path.endswith("/uv/uv.toml"):
             _record_project_file(stage, path, file)
+
+
+def record_setuptools_indexes(shell: Shell) -> None:
+    """Adds a hint for each file that gives `setup.py install` an index. pip does not read those settings."""
+    for name in ("setup.py", "setup.cfg", "~/.pydistutils.cfg"):
+        if _SETUPTOOLS_WORDS.search(shell.read(shell.resolve_path(name)) or ""):
+            shell.add_index_hint(f"{name} names an index that pip would not use")
 
 
 def _record_project_file(stage: Stage, path: str, file: File) -> None:

@@ -177,13 +177,21 @@ def find_in_project_file(name: str, text: str) -> Sequence[str]:
     document = parse(text)
     values: list[Any] = []
     for key in PROJECT_FILES[name]:
-        values += _iter_values_at(document, key.split("."))
+        values += iter_values_at(document, key.split("."))
     if name == "poetry.lock":  # The other types are Git, paths and URLs, which an export keeps.
-        values = [source.get("url") for source in values if "legacy" in _iter_values_at(source, ["type"])]
+        values = [source.get("url") for source in values if "legacy" in iter_values_at(source, ["type"])]
     if name == "pdm.lock":  # It has the URLs of files, which tell only the host of their index.
         hosts = {"/".join(str(url).split("/")[:3]) for url in values if is_remote(str(url))}
         values = sorted(hosts - {"https://files.pythonhosted.org"})
     return [str(value) for value in values if value]
+
+
+def find_only_index(lock_name: str, text: str) -> str:
+    """Returns the index of all packages in a uv.lock or poetry.lock, or "". Raises ValueError."""
+    addresses = find_in_project_file(lock_name, text)
+    # Poetry names no source for a package from PyPI.
+    is_complete = lock_name == "uv.lock" or len(addresses) == text.count("[[package]]")
+    return addresses[0] if is_complete and len(set(addresses)) == 1 else ""
 
 
 def has_uv_sources(pyproject: str) -> bool:
@@ -191,7 +199,7 @@ def has_uv_sources(pyproject: str) -> bool:
 
     That table makes uv take a dependency from Git, a path or a specific index.
     """
-    return any(_iter_values_at(tomllib.loads(pyproject), ["tool", "uv", "sources"]))
+    return any(iter_values_at(tomllib.loads(pyproject), ["tool", "uv", "sources"]))
 
 
 def normalize_address(address: str) -> str:
@@ -211,14 +219,14 @@ def is_among(normalized: str, addresses: Iterable[str]) -> bool:
     )
 
 
-def _iter_values_at(value: Any, keys: Sequence[str]) -> Iterator[Any]:
+def iter_values_at(value: Any, keys: Sequence[str]) -> Iterator[Any]:
     """Yields the values at a path of keys, in which `*` is any key. Lists are searched on the way."""
     if isinstance(value, list):
         for element in value:
-            yield from _iter_values_at(element, keys)
+            yield from iter_values_at(element, keys)
     elif not keys:
         yield value
     elif isinstance(value, dict):
         for key, child in value.items():
             if keys[0] in ("*", key):
-                yield from _iter_values_at(child, keys[1:])
+                yield from iter_values_at(child, keys[1:])

@@ -3,6 +3,7 @@
 import posixpath
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import partial
 
 from faultlab_embedded.images.folders import index_hints, indexes
@@ -17,7 +18,7 @@ from faultlab_embedded.images.folders.requirements import (
     parse_package_name,
 )
 from faultlab_embedded.images.folders.shell import Shell
-from faultlab_embedded.images.folders.stage import Install
+from faultlab_embedded.images.folders.stage import EXPORTED, Export, Install
 
 _INDEX_OPTIONS = ("-i", "-f", MAIN, EXTRA, LINKS, TRUSTED, "--default-index")
 _KEPT_OPTIONS = ("--no-binary", "--only-binary")
@@ -32,6 +33,8 @@ _DROPPED_FLAGS = re.compile(
     r"|break-system-packages|disable-pip-version-check|no-warn-[a-z-]+|force-reinstall|ignore-installed)"
 )
 """Flags that, like `_DROPPED_OPTIONS`, say where and how to install rather than what."""
+_TOOLS = ("uv", "poetry", "poetry-plugin-export")
+"""Packages that are not installed for their own sake, since containers have stand-ins for their commands."""
 _REPLACING_FLAGS = re.compile(r"-[qv]*U[qv]*|-I|--(upgrade|force-reinstall|ignore-installed)")
 
 
@@ -89,14 +92,46 @@ def add_fallback_install(shell: Shell, find: Find, name: str) -> None:
     command.add_to_stage()
 
 
+def add_project_install(
+    shell: Shell,
+    directory: str,
+    requirements: Sequence[Option],
+    export: Export | None,
+    *,
+    lock_name: str,
+    is_editable: bool,
+) -> None:
+    """Adds an install of `requirements` and the output of `export`, for the project in `directory`.
+
+    `lock_name` is its lock file, or "" if it has none. Raises OSError and ValueError.
+    """
+    shell = replace(shell, directory=directory)
+    command = _InstallCommand(shell, partial(find_matching, shell.files), [])
+    settings, command.index_hints = shell.read_index_options(for_uv=True)
+    index_hints.record_project_indexes(shell, shell.files, [directory])
+    if lock_name:
+        only_index = indexes.find_only_index(lock_name, shell.read(shell.resolve_path(lock_name)) or "")
+        if indexes.is_remote(only_index) and not indexes.PYPI.match(only_index):
+            settings.insert(0, (MAIN, only_index))
+        command.options.append(("--no-deps", ""))
+    elif _has_uv_sources(shell.read(shell.resolve_path("pyproject.toml")) or ""):
+        command.index_hints.append("[tool.uv.sources] in pyproject.toml, which pip does not read")
+    command.read(settings)
+    command.adapt_uv_options()
+    # A workspace or a path dependency may need any of the files.
+    command.inputs.files = shell.files
+    command.requirements += [("-r", EXPORTED), *requirements] if export else requirements
+    command.add_to_stage(export, is_editable=is_editable)
+
+
 class _InstallCommand:
     """One pip or uv install command, while it is being turned into an `Install`."""
 
     def __init__(self, shell: Shell, find: Find, pairs: Sequence[Option]) -> None:
         self._shell = shell
         self._pairs = pairs
-        self._inputs = PipInputs(find, shell.directory)
-        self._requirements: list[Option] = []
+        self.inputs = PipInputs(find, shell.directory)
+        self.requirements: list[Option] = []
         self.sources: list[Option] = []
         """The index options; a later --index-url overrides an earlier one."""
         self.options: list[Option] = []
@@ -131,8 +166,7 @@ class _InstallCommand:
             found = self._find_local_paths(option, value.removeprefix("file://")) if value else []
             self.options += [(option, path) for path in found]
             has_files = any(
-                any(get_subtree(self._inputs.files, self._shell.resolve_path(path)).values())
-                for path in found
+                any(get_subtree(self.inputs.files, self._shell.resolve_path(path)).values()) for path in found
             )
             if self._shell.stage.makes_wheels and not has_files:
                 self.uses_own_wheels = True
@@ -144,18 +178,20 @@ class _InstallCommand:
 
         Returns False if it cannot be found.
         """
+        if not is_local(option, value) and parse_package_name(value) in _TOOLS:
+            return True
         values = self._find_local_paths(option, value) if is_local(option, value) else [value]
         if not values and (option in FILE_OPTIONS or not self._shell.stage.installs):
-            return False
+            return self._shell.stage.exports_requirements  # The export stands for this install.
         self.uses_own_wheels |= not values and self._shell.stage.makes_wheels
-        destination = self.options if option in ("-c", "--constraint") else self._requirements
+        destination = self.options if option in ("-c", "--constraint") else self.requirements
         destination += [(option, requirement) for requirement in values]
         return True
 
     def _find_local_paths(self, option: str, value: str) -> list[str]:
         """Returns the paths that match, relative to the working directory."""
         path, bracket, extras = value.partition("[")
-        found = self._inputs.add(option, self._shell.resolve_path(path))
+        found = self.inputs.add(option, self._shell.resolve_path(path))
         return [f"./{posixpath.relpath(match, self._shell.directory)}{bracket}{extras}" for match in found]
 
     def use_earlier_sources(self) -> None:
@@ -176,7 +212,7 @@ class _InstallCommand:
         A package that the Dockerfile takes from one index must not be replaced by one from another.
         """
         for install in self._shell.stage.installs:
-            if self._inputs.names & set(map(parse_package_name, install.arguments)):
+            if self.inputs.names & set(map(parse_package_name, install.arguments)):
                 for option, address in install.sources:
                     if option in (MAIN, EXTRA, LINKS):
                         self._shell.stage.require_index(address, "an earlier pip install")
@@ -195,9 +231,9 @@ class _InstallCommand:
 
     def check_uv_files(self) -> None:
         """Records the indexes in uv's project files, and any `[tool.uv.sources]`, which pip does not read."""
-        projects = [path for path in self._inputs.files if path.endswith("/pyproject.toml")]
+        projects = [path for path in self.inputs.files if path.endswith("/pyproject.toml")]
         index_hints.record_project_indexes(self._shell, self._shell.files, [self._shell.directory, *projects])
-        for path, file in self._inputs.files.items():
+        for path, file in self.inputs.files.items():
             if file and path.endswith("/pyproject.toml") and _has_uv_sources(read_text(file.source)):
                 self.index_hints.append(f"[tool.uv.sources] in {path}, which pip does not read")
 
@@ -212,12 +248,12 @@ class _InstallCommand:
         if indexes.may_uv_differ(sources, strategy):
             self._add_index_hint(index_hints.UV_DIFFERS_MESSAGE)
 
-    def add_to_stage(self) -> None:
+    def add_to_stage(self, export: Export | None = None, *, is_editable: bool = False) -> None:
         """Appends the command to the stage's installs, unless it is a duplicate or installs only pip."""
         stage, variables, sources = self._shell.stage, self._shell.variables, self._all_sources()
-        if self._requirements in ([], [("", "pip")]):
+        if self.requirements in ([], [("", "pip")]):
             return
-        for name, value in self._inputs.sources:
+        for name, value in self.inputs.sources:
             if name in (MAIN, EXTRA, LINKS) and not indexes.is_remote(value) and not value.startswith("${"):
                 self._add_index_hint(f"{name} in a requirements file names a path that pip cannot reach here")
         used = [value for _, value in sources]
@@ -228,16 +264,18 @@ class _InstallCommand:
         ]
         self.index_hints += [f"{origin} names an index that pip would not use" for origin in unused]
         arguments: list[str] = []
-        for pair in (*self.sources, *self.options, *self._requirements):
+        for pair in (*self.sources, *self.options, *self.requirements):
             arguments += [word for word in pair if word]
         install = Install(
             arguments=tuple(arguments),
             directory=self._shell.directory,
-            files=self._inputs.files,
+            files=self.inputs.files,
             sources=tuple(sources),
-            variables={name: variables[name] for name in sorted(self._inputs.variables & variables.keys())},
+            variables={name: variables[name] for name in sorted(self.inputs.variables & variables.keys())},
             index_hints=tuple(dict.fromkeys([*stage.index_hints, *self.index_hints])),
             uninstalls=tuple(stage.uninstalls),
+            export=export,
+            is_editable=is_editable,
         )
         stage.uninstalls = {}
         if install not in stage.installs:
@@ -247,7 +285,7 @@ class _InstallCommand:
         """Returns the index options of the command and of its input files, under their canonical names."""
         return [
             (indexes.get_canonical_option(option), value)
-            for option, value in (*self.sources, *self._inputs.sources)
+            for option, value in (*self.sources, *self.inputs.sources)
         ]
 
     def _add_index_hint(self, description: str) -> None:

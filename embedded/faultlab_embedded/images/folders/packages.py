@@ -5,6 +5,7 @@ pip comes from the interpreter's own `ensurepip`, so the lab's environment needs
 
 import os
 import re
+import shutil
 import subprocess
 import textwrap
 from collections.abc import Mapping, Sequence
@@ -15,9 +16,11 @@ from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.folders import files, indexes
 from faultlab_embedded.images.folders.indexes import EXTRA, LINKS, MAIN, NO_INDEX, TRUSTED, Option
 from faultlab_embedded.images.folders.requirements import VARIABLE
-from faultlab_embedded.images.folders.stage import Install
+from faultlab_embedded.images.folders.stage import Export, Install
 
 _TIMEOUT_S = 1800
+_IN_PLACE = "-in-place"
+"""Marks the copy of a project that containers run from its path in the image."""
 _MAX_ERROR_LINES = 6
 _MAX_LINE_CHARACTERS = 240
 _SKIPPED_INDEX = re.compile(r"Could not fetch URL \S+ (.*) - skipping|(is (?:being )?ignored)")
@@ -44,9 +47,12 @@ def install(python: str, installs: Sequence[Install], progress: Progress, stagin
     program = (str(staging / "bin" / "python"), "-I", "-m", "pip")
     pip = (*program, "install", "--no-input", *destination)
     for number, pip_install in enumerate(installs):
-        # A copy, because building a project writes into it. It stays, because an editable one runs from it.
-        root = staging / "sources" / str(number)
+        # A copy, because building a project writes into it. It stays, because `pip install -e` runs from it.
+        root = staging / "sources" / f"{number}{_IN_PLACE if pip_install.is_editable else ''}"
         files.write({pip_install.directory: None, **pip_install.files}, root)
+        directory = Path(f"{root}{pip_install.directory}")
+        if pip_install.export:
+            _export(pip_install.export, directory, progress)
         command = " ".join(
             ["pip install", *("URL" if "://" in word else word for word in pip_install.arguments)]
         )
@@ -57,9 +63,18 @@ def install(python: str, installs: Sequence[Install], progress: Progress, stagin
             problem := _run([*program, "uninstall", "--yes", *pip_install.uninstalls], root)
         ):
             raise ImageError(f"`pip uninstall {' '.join(pip_install.uninstalls)}` failed: {problem}")
-        if problem := _run([*pip, *pip_install.arguments], Path(f"{root}{pip_install.directory}"), variables):
+        if problem := _run([*pip, *pip_install.arguments], directory, variables):
             raise ImageError(f"`{command}` failed: {problem}")
+        if pip_install.is_editable:
+            shutil.rmtree(root)
     _relocate(staging, final)
+
+
+def _export(export: Export, directory: Path, progress: Progress) -> None:
+    """Runs an export, whose program is given by its path. Raises ImageError."""
+    progress("reading the project's requirements", 0, 0)
+    if problem := _run(export.command, directory, {"POETRY_VIRTUALENVS_CREATE": "false"}):
+        raise ImageError(f"cannot export the project's requirements: {problem}")
 
 
 def _build_pip_variables(install: Install) -> dict[str, str]:
@@ -145,12 +160,13 @@ def _explain_skipped_source(output: str, *, is_index: bool) -> str:
 def _relocate(staging: Path, final: Path) -> None:
     """Replaces the staging path with the final one in scripts and editable installs, which contain it."""
     old, new = os.fsencode(staging), os.fsencode(final)
+    in_place = re.escape(old) + rf"/sources/\d+{_IN_PLACE}/?".encode()
     for pattern in ("bin/*", "lib/*/site-packages/*.pth", "lib/*/site-packages/__editable__*.py"):
         for file in staging.glob(pattern):
             if file.is_file() and not file.is_symlink():
                 content = file.read_bytes()
                 if old in content and b"\0" not in content:
-                    file.write_bytes(content.replace(old, new))
+                    file.write_bytes(re.sub(in_place, b"/", content).replace(old, new))
 
 
 def _execute(
@@ -160,6 +176,7 @@ def _execute(
     unset = {
         "PYTHONPATH",
         "PYTHONHOME",
+        *(name for name in os.environ if name.startswith("UV_")),  # They would change what uv exports.
         *(name for name in indexes.PIP_VARIABLES if variables.get(name) == ""),
     }
     env = {name: value for name, value in {**os.environ, **variables}.items() if name not in unset}

@@ -12,7 +12,7 @@ import signal
 from collections.abc import Mapping
 from pathlib import Path
 
-from faultlab_embedded.images.errors import ImageError
+from faultlab_embedded.images.errors import ImageError, NotPython
 from faultlab_embedded.images.folders import (
     base_image,
     commands,
@@ -34,14 +34,18 @@ from faultlab_embedded.images.folders.files import (
     to_absolute,
 )
 from faultlab_embedded.images.folders.registry import Folder
-from faultlab_embedded.images.folders.shell import REQUIREMENTS, Shell
+from faultlab_embedded.images.folders.shell import Shell
 from faultlab_embedded.images.folders.stage import Install, Provides, SkippedStep, Stage
 from faultlab_embedded.images.versions import get_tag, normalize, parse
 
+REQUIREMENTS = "requirements.txt"
 _MAX_DOCKERFILE_BYTES = 1 << 18
 _MAX_HINTS_SHOWN = 4
 _NOT_FOR_KUBERNETES = ("EXPOSE", "LABEL", "MAINTAINER", "HEALTHCHECK")
 _ARCHIVES = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tar.xz")
+_UV_IMAGE = re.compile(r"(^|/)astral(-sh)?/uv([:@]|$)")
+"""Has only uv, or a Python image and uv. Containers have a stand-in for uv, so nothing is missing."""
+_UV_RUN = re.compile(r"\buv run((?: --[a-z-]*(?:extra|group|package|project|directory) \S+| -\S+)*)")
 _OTHER_RUNTIMES = re.compile(
     r"(^|/)(node|bun|deno|golang|rust|ruby|php|elixir|openjdk|eclipse-temurin|maven|gradle|dotnet"
     r"|nginx|httpd|caddy|traefik|postgres|mysql|mariadb|mongo|redis)([:@/]|$)"
@@ -76,10 +80,12 @@ def read(name: str, folder: Folder) -> Stage:
         where = str(file if has_dockerfile else root)
         stage = reader.finish(folder.target, has_dockerfile=has_dockerfile)
         if not _runs_python(stage, stage.base if has_dockerfile else name):
-            raise ValueError(
+            raise NotPython(
+                f"cannot build {name}: {where}: "
                 "it is not Python code (if it is, give it a Dockerfile with `FROM python`). Run it on kind, "
                 "or add an entry to the image table (`faultlab docs images`). For Node, that is `NAME: "
-                "{images: [NAME], package: nodejs, command: [node, /app/app.js], mounts: {/app: FOLDER}}`"
+                "{images: [NAME], package: nodejs, command: [node, /app/app.js], mounts: {/app: FOLDER}}`",
+                stage.base,
             )
         stage.installs = [_apply_user_indexes(install, folder) for install in stage.installs]
         return stage
@@ -214,18 +220,14 @@ class _DockerfileInterpreter:
     def finish(self, target: str, *, has_dockerfile: bool) -> Stage:
         """Returns the last stage, completed with notes on what was skipped.
 
-        Installs the folder's requirements file if there is no Dockerfile, or if a skipped command may have
-        installed the packages. Raises ValueError if there is no FROM or `target` is unknown.
+        Raises ValueError if there is no FROM or `target` is unknown.
         """
         stage = self._stage
         if stage is self._preamble:
             raise ValueError("it has no FROM")
         if target and target.lower() not in self.stages:
             raise ValueError(f"it has no stage named {target}")
-        # What was skipped may have installed the packages in another way, such as `uv sync`.
-        may_lack_packages = stage.skipped and not any(install.files for install in stage.installs)
-        if (may_lack_packages or not has_dockerfile) and self._context.find_matching(REQUIREMENTS):
-            self._install_requirements(has_dockerfile=has_dockerfile)
+        self._add_missing_packages(has_dockerfile=has_dockerfile)
         stage.skipped += [SkippedStep("RUN pip uninstall", line) for line in stage.uninstalls.values()]
         ignored = [name for name in self._build_args if name not in self._declared]
         unused = [
@@ -270,6 +272,28 @@ class _DockerfileInterpreter:
         ):
             self._stage.index_hints.append(f"{description}, which is left out (line {instruction.line})")
 
+    def _add_missing_packages(self, *, has_dockerfile: bool) -> None:
+        """Installs the folder's requirements file or its lock file, where RUN lines may not have."""
+        stage = self._stage
+        has_requirements = self._context.find_matching(REQUIREMENTS)
+        refused = [install for install in stage.installs if install.export and install.index_hints]
+        if refused and has_requirements:  # The user may have exported it, with the index that it needs.
+            stage.installs = [install for install in stage.installs if install not in refused]
+            stage.skipped.append(SkippedStep("the install by uv or Poetry", provides="python_packages"))
+        # What was skipped may have installed the packages in another way, such as `pipenv sync`.
+        may_lack_packages = stage.skipped and not any(install.files for install in stage.installs)
+        if (may_lack_packages or not has_dockerfile) and has_requirements:
+            self._install_requirements(has_dockerfile=has_dockerfile)
+            return
+        shell = Shell(stage, 0, stage.working_dir, stage.variables, stage.missing)
+        # `uv run` first syncs. Without a lock file, a variable of the container might choose the index.
+        run = _UV_RUN.search(" ".join((*stage.entrypoint, *stage.command)))
+        syncs = run and "--no-sync" not in run[1] and not stage.env.get("UV_NO_SYNC")
+        if stage.files.get(shell.resolve_path("uv.lock")) and (syncs or not has_dockerfile):
+            commands.apply_script(shell, f"uv sync{run[1] if run else ''}")
+        elif stage.files.get(shell.resolve_path("poetry.lock")) and not has_dockerfile:
+            commands.apply_script(shell, "poetry install")
+
     def _install_requirements(self, *, has_dockerfile: bool) -> None:
         """Adds the fallback install of the folder's requirements file to the stage.
 
@@ -295,7 +319,8 @@ class _DockerfileInterpreter:
         else:
             version = re.search(r"python-?(3\.\d+)", base)
             self._stage = Stage(python=version[1] if version else "", base=base)
-            self._skip(f"FROM {base}", instruction, "programs")
+            if not _UV_IMAGE.search(base):
+                self._skip(f"FROM {base}", instruction, "programs")
         for path in base_image.list_directories(self._stage.python):
             self._stage.add_directory(path)
         self._renamed = {}
@@ -398,6 +423,8 @@ class _DockerfileInterpreter:
         *sources, destination = paths
         target = to_absolute(stage.working_dir, destination)
         origin = dockerfile.expand_word(options.get("from", ""), stage.variables).lower()
+        if _UV_IMAGE.search(origin):
+            return
         if instruction.heredoc is not None or (origin and origin not in self.stages):
             self._copy_heredoc_or_image(instruction, target, into_directory=destination.endswith("/"))
             return

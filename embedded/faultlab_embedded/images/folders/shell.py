@@ -9,8 +9,6 @@ from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.missing_arguments import Missing
 from faultlab_embedded.images.folders.stage import Stage
 
-REQUIREMENTS = "requirements.txt"
-
 
 @dataclass
 class Shell:
@@ -18,7 +16,7 @@ class Shell:
 
     stage: Stage
     line: int
-    """The line in the Dockerfile, or 0 for the install of a folder's requirements file."""
+    """The line in the Dockerfile, or 0 for an install that no line asks for."""
     directory: str
     variables: dict[str, str]
     missing: Missing
@@ -32,7 +30,7 @@ class Shell:
     @property
     def location(self) -> str:
         """The location for messages, such as `line 4`."""
-        return f"line {self.line}" if self.line else REQUIREMENTS
+        return f"line {self.line}" if self.line else "the folder's packages"
 
     @property
     def files(self) -> Tree:

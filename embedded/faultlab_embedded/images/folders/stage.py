@@ -5,13 +5,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
-from faultlab_embedded.images.folders import indexes
+from faultlab_embedded.images.folders import base_image, indexes
 from faultlab_embedded.images.folders.files import Tree, get_subtree, to_absolute
 from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.missing_arguments import Missing
 from faultlab_embedded.images.image import STANDARD_PATH
 
 FIRST_UID = 1000
+EXPORTED = "faultlab-exported.txt"
+
+
+class Export(NamedTuple):
+    """A command that writes a project's requirements to the file EXPORTED, without using the network."""
+
+    packages: tuple[str, ...]
+    """The packages that provide the command."""
+    command: tuple[str, ...]
 
 
 class Install(NamedTuple):
@@ -30,6 +39,10 @@ class Install(NamedTuple):
     """Hints that a real build may have chosen another index. An install with any hint is refused."""
     uninstalls: tuple[str, ...] = ()
     """The packages to remove first."""
+    export: Export | None = None
+    """Runs in `directory` before pip."""
+    is_editable: bool = False
+    """Whether all local code runs from the image's own files, so that editing it needs no reinstall."""
 
 
 Provides = Literal["programs", "python_packages", "files"]
@@ -88,6 +101,7 @@ class Stage:
     earlier_sources: list[tuple[Option, ...]] = field(default_factory=list)
     """The index options of commands that built wheels or were skipped, for the installs that replace them."""
     makes_wheels: bool = False
+    exports_requirements: bool = False
     uninstalls: dict[str, int] = field(default_factory=dict)
     """The packages to remove before the next install, each with the line that says so."""
     skipped_uninstall: str = ""
@@ -120,6 +134,15 @@ class Stage:
             self.directories.add(path)
             path = posixpath.dirname(path)
 
+    def add_environment(self, path: str) -> bool:
+        """Adds a virtual environment. Returns False if it would hide files of the image."""
+        if any(get_subtree(self.files, path).values()):
+            return False
+        self.environments.append(path)
+        for directory in base_image.list_python_directories(path, self.python):
+            self.add_directory(directory)
+        return True
+
     def is_directory(self, path: str) -> bool:
         if path in self.files:
             return self.files[path] is None
@@ -148,3 +171,4 @@ class Stage:
         self.required_indexes |= origin.required_indexes
         self.earlier_sources = list(dict.fromkeys([*origin.earlier_sources, *self.earlier_sources]))
         self.makes_wheels |= origin.makes_wheels
+        self.exports_requirements |= origin.exports_requirements

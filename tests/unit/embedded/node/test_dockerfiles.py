@@ -277,7 +277,7 @@ USER app:app
         ("RUN pip install --unheard-of a", "RUN pip install (line 4)"),
         ("RUN pip install -r exported.txt", "RUN pip install (line 4)"),
         ("RUN if x; then y && pip install a; fi", "RUN if, conditional y, conditional pip install (line 4)"),
-        ("COPY --from=ghcr.io/astral-sh/uv /uv /bin/", "COPY to /bin (line 4)"),
+        ("COPY --from=team/tools /tool /bin/", "COPY to /bin (line 4)"),
         ("COPY <<EOF /etc/a.conf\nnot an instruction\nEOF", "COPY to /etc/a.conf (line 4)"),
         ("ADD https://downloads.test/tini /tini", "ADD to /tini (line 4)"),
         ("FROM ubuntu:24.04", "FROM ubuntu:24.04 (line 4)"),

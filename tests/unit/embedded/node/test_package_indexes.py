@@ -240,7 +240,6 @@ ORDINARY = [
     (f"RUN curl -fsSL https://sh.rustup.test | sh && . $HOME/.cargo/env && {PIP}", {}),
     (f"RUN {PIP}\nRUN cp pip.conf /etc/", CONF),
     (f"RUN cp pip.conf /etc/ && {PIP}\n{APP}RUN {PIP}", CONF),
-    ("RUN poetry config virtualenvs.create false && poetry install", {"pyproject.toml": "[tool.poetry]"}),
     ("RUN poetry export -f requirements.txt | pip install -r /dev/stdin", {}),
     ("RUN pipenv install --deploy", {"Pipfile": '[[source]]\nurl = "https://pypi.org/simple"'}),
     ("RUN uv sync --frozen", {"uv.lock": '[[package]]\nsource = {registry = "https://pypi.org/simple"}'}),
