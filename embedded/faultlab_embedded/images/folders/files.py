@@ -17,6 +17,8 @@ MAX_BYTES = 256 << 20
 _MODIFIED_AT_S = 946_684_800
 """The time of an image's files, in the year 2000. A recent file would count as a container's write."""
 _NEVER_COPIED = (".git", "__pycache__")
+_RUN_FOLDER = re.compile(r".+-\d{8}-\d{6}")
+"""The name of a folder that the lab writes into `results`."""
 _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
 _BYTE_ORDER_MARKS = {
     codecs.BOM_UTF8: "utf-8-sig",
@@ -144,14 +146,14 @@ class BuildContext:
         return found
 
     def _walk(self, path: str, tree: Tree, ancestors: tuple[Path, ...]) -> None:
-        """Adds the file or directory at `path` to `tree`, recursively, except what is ignored or a virtual
-        environment. Links that dangle, loop or leave the folder are listed in `skipped_links` instead.
+        """Adds the file or directory at `path` to `tree`, recursively, except what is ignored or not the
+        project's own. Links that dangle, loop or leave the folder are listed in `skipped_links` instead.
         """
         ignored = bool(path) and self._is_ignored(path)
         if (ignored and not self._has_exceptions(path)) or posixpath.basename(path) in _NEVER_COPIED:
             return
         source = Path(os.path.realpath(f"{self._folder}{path}"))
-        if path and os.path.exists(source / "pyvenv.cfg"):
+        if path and _is_generated(source):
             return
         if not source.is_relative_to(self._folder) or source in ancestors or not source.exists():
             self.skipped_links += [] if ignored else [path.lstrip("/")]
@@ -183,6 +185,18 @@ class BuildContext:
                 f"more than {MAX_FILES:,} files or {MAX_BYTES >> 20} MiB to copy, reached at {path[1:]}: "
                 "list what the service does not need in .dockerignore"
             )
+
+
+def _is_generated(path: Path) -> bool:
+    """Returns whether the path is a virtual environment, or has only results of the lab.
+
+    Results change while a search runs, and each new pod would get another image. Raises OSError.
+    """
+    if path.name == "results" and path.is_dir() and (names := os.listdir(path)):
+        return all(map(_RUN_FOLDER.fullmatch, names))
+    if path.parent.name == "results" and _RUN_FOLDER.fullmatch(path.name):
+        return True
+    return os.path.exists(path / "pyvenv.cfg")
 
 
 def _compile_pattern(pattern: str) -> re.Pattern[str]:

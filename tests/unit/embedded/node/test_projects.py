@@ -208,6 +208,13 @@ def test_an_edit_reinstalls_only_a_project_that_is_not_editable(
     assert (keys[0] != keys[1]) == reinstalls
 
 
+@pytest.mark.parametrize("own", [{}, {"results/prices.csv": ""}])
+def test_the_results_of_a_search_do_not_change_the_image(tmp_path: Path, own: dict[str, str]) -> None:
+    before = read(tmp_path, APP, own).files
+    assert read(tmp_path, APP, {"results/find-shop-20270104-013000/find.json": ""}).files == before
+    assert {f"/app/{name}" for name in own} <= before.keys()
+
+
 def test_an_editable_project_runs_from_its_path_in_the_image(tmp_path: Path) -> None:
     (site := tmp_path / "lib/python3/site-packages").mkdir(parents=True)
     (site / "a.pth").write_text(f"{tmp_path}/sources/0-in-place/app/src\n{tmp_path}/sources/1/lib\n")
