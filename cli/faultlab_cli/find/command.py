@@ -47,11 +47,11 @@ from faultlab_cli.find.summary import format_clock
 from faultlab_cli.images import prefetch
 from faultlab_cli.openapi.generator import (
     LoadGenerator,
-    LoadOptions,
     check_page,
     parse_headers,
     supply_headers,
 )
+from faultlab_cli.openapi.options import LoadOptions
 from faultlab_cli.options import World
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder

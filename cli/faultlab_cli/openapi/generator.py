@@ -4,15 +4,14 @@ import contextlib
 import os
 import re
 import secrets
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import httpx
 
 from faultlab.contract.labels import LOAD
 from faultlab.load.api_calls import Call, Login
-from faultlab.text import join_names
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.remote import Forwarder, build_api_server
@@ -20,7 +19,10 @@ from faultlab_cli.discovery.service_ports import ServicePort, list_probe_paths
 from faultlab_cli.errors import CliError
 from faultlab_cli.openapi.document import ApiDocument, is_local_path
 from faultlab_cli.openapi.ids import omit_calls
-from faultlab_cli.openapi.locustfile import name_variables, render_locustfile, save_locustfile
+from faultlab_cli.openapi.locustfile import name_variables, render_locustfile, render_pages, save_locustfile
+from faultlab_cli.openapi.options import LoadOptions
+from faultlab_cli.openapi.pages import PageTrial
+from faultlab_cli.openapi.safety import Reason, describe_left_out
 from faultlab_cli.openapi.service import Service
 from faultlab_cli.openapi.trial import Trial
 from faultlab_cli.terminal.escaping import escape_to_one_line
@@ -28,24 +30,6 @@ from faultlab_kube import parsing
 from faultlab_kube.errors import InputError
 from faultlab_kube.remote.client import PodName, RemoteError
 from faultlab_operator.common.readiness import is_pod_ready
-
-
-@dataclass(frozen=True, kw_only=True)
-class LoadOptions:
-    """What a generated load may do, and what it sends with each request."""
-
-    explores: bool
-    """Whether to look for a document and for pages. Otherwise only a `GET /` that is 404 is replaced."""
-    allows_writes: bool
-    headers: Mapping[str, str]
-    """The user's headers. Their values may be secrets."""
-    host_header: str | None
-    """Replaces the Service's address in `Host`. No connection is ever made to this host."""
-    paths: Sequence[str]
-    actions: Sequence[str]
-    is_copy: bool
-    is_isolated: bool
-    """Whether the service is a copy without a route to the outside."""
 
 
 def check_page(path: str) -> None:
@@ -130,8 +114,15 @@ class LoadGenerator:
         self._options = options
         self._headers = options.headers
         self._trial: Trial | None = None
+        self._page_trial = PageTrial(options, list_probe_paths(port))
+        self._pages_file: Path | None = None
         self.notes: list[str] = []
         """What the load covers, for the summary."""
+
+    @property
+    def server_errors(self) -> dict[str, int]:
+        """The 5xx status of each request that got one in the trial, by its method and path."""
+        return (self._trial.server_errors if self._trial else {}) | self._page_trial.server_errors
 
     @contextlib.contextmanager
     def _open_service(self) -> Iterator[Service]:
@@ -162,7 +153,8 @@ class LoadGenerator:
             raise CliError(escape_to_one_line(f"--openapi {error}")) from error
         if document is None:
             return [
-                "It has no OpenAPI document, so it only gets /, its links and the probes' paths.",
+                "It has no OpenAPI document, so it follows the links from /, and gets the probes' paths.",
+                *self._page_trial.describe_writes(),
                 *map(escape_to_one_line, service.problems[:1]),
             ]
         self._trial = Trial(
@@ -181,6 +173,7 @@ class LoadGenerator:
         if trial := self._trial:
             with self._open_service() as service:
                 trial.run(service)
+                self._add_paths(trial, service)
             lines = list(map(escape_to_one_line, trial.describe()))
             self.notes.append(lines[0])
             for line in lines:
@@ -189,21 +182,38 @@ class LoadGenerator:
                 return self._save(trial.calls, trial.login, folder)
         if not (self._options.explores or self._is_root_missing()):
             return None
+        return self._generate_pages(folder, notify)
+
+    def _add_paths(self, trial: Trial, service: Service) -> None:
+        """Adds the pages of `--path` to a document's load, or notes their status."""
+        for start in self._options.paths:
+            path, response = service.fetch(start)
+            if response.is_success:
+                trial.calls.append(Call(f"GET {path}"))
+            else:
+                trial.left_out[f"GET {start}"] = response.status_code or Reason.NO_ANSWER
+
+    def _generate_pages(self, folder: Path, notify: Callable[[str], object]) -> Path:
+        """Returns a Locust file for the service's pages and forms. Raises CliError if no page works."""
+        trial = self._page_trial
         with self._open_service() as service:
-            pages = service.find_pages([*self._options.paths, *list_probe_paths(self._port)])
+            trial.run(service)
             status = service.fetch("/")[1].status_code
-        advice = "Name the API's document with --openapi, or pass a load with --locustfile"
-        if not pages:
-            raise CliError(
-                f"GET / answers {status or 'nothing'}, and no probe has a path that works. {advice}"
-            )
-        cause = "GET / answers 404. " if status == 404 else ""
-        self.notes.append(
-            f"{cause}The load only gets {join_names(pages, limit=5)}. That shows little, because such pages "
-            f"may use no dependency. {advice}."
+        left_out = list(map(escape_to_one_line, describe_left_out(trial.left_out)))
+        advice = (
+            "Name a page as in --path /api/notes/, or the API's document with --openapi, or pass a load with "
+            "--locustfile"
         )
-        notify(self.notes[-1])
-        return self._save([Call(f"GET {page}") for page in pages], None, folder)
+        if not trial.pages:
+            problem = f"GET / answers {status or 'nothing'}, and no other page that was tried works. {advice}"
+            raise CliError("\n".join([problem, *left_out]))
+        cause = "GET / answers 404. " if status == 404 else ""
+        ending = "" if trial.forms or trial.login else f" {advice}."
+        self.notes.append(escape_to_one_line(f"{cause}{trial.describe()}{ending}"))
+        for line in [self.notes[-1], *left_out]:
+            notify(line)
+        self._pages_file = save_locustfile(render_pages(trial, self._options), folder)
+        return self._pages_file
 
     def _save(self, calls: Sequence[Call], login: Login | None, folder: Path) -> Path:
         file = save_locustfile(self._render(calls, login), folder)
@@ -218,6 +228,10 @@ class LoadGenerator:
 
         It removes none if that would leave the load empty.
         """
+        if self._pages_file:
+            dropped = self._page_trial.drop(names)
+            self._pages_file.write_bytes(render_pages(self._page_trial, self._options).encode())
+            return dropped
         calls, login, file = self._saved
         kept = omit_calls(calls, names)
         if not kept or len(kept) == len(calls):
@@ -228,7 +242,7 @@ class LoadGenerator:
 
     def list_candidates(self) -> list[str]:
         """Returns the left-out operations that might reach a service which gets no work."""
-        return list(map(escape_to_one_line, self._trial.list_candidates())) if self._trial else []
+        return list(map(escape_to_one_line, (self._trial or self._page_trial).list_candidates()))
 
     def _is_root_missing(self) -> bool:
         """Returns whether `/` is seen to answer 404. The default load needs no right to forward ports."""

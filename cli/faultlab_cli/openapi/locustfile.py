@@ -1,12 +1,14 @@
 """Writes the Locust file. Text from a document or a service enters it only as Python literals."""
 
 from collections.abc import Iterable, Sequence
-from importlib.resources import files
 from pathlib import Path
 
 import jinja2
 
 from faultlab.load.api_calls import Call, Login
+from faultlab.load.browser import Form
+from faultlab_cli.openapi.options import LoadOptions
+from faultlab_cli.openapi.pages import PageTrial
 
 
 def name_variables(headers: Iterable[str]) -> dict[str, str]:
@@ -18,16 +20,33 @@ def render_locustfile(
     calls: Sequence[Call], login: Login | None, headers: Iterable[str], host_header: str | None = None
 ) -> str:
     """Returns a Locust file that sends the calls, and audits the creates that have a reader."""
-    template = files(__package__).joinpath("locustfile.py.j2").read_text("utf-8")
-    return jinja2.Template(template, trim_blocks=True).render(
-        calls=calls,
-        login=login,
+    has_audit = any(call.audit for call in calls)
+    return _render("locustfile.py.j2", headers, host_header, calls=calls, login=login, has_audit=has_audit)
+
+
+def render_pages(trial: PageTrial, options: LoadOptions) -> str:
+    """Returns a Locust file that gets the trial's pages and submits its forms."""
+    return _render("pages.py.j2", options.headers, options.host_header, trial=trial, format_form=_format_form)
+
+
+def _render(template: str, headers: Iterable[str], host_header: str | None, **values: object) -> str:
+    environment = jinja2.Environment(loader=jinja2.PackageLoader(__package__, "."), trim_blocks=True)
+    return environment.get_template(template).render(
+        values,
         host_header=host_header,
-        format_call=_format_call,
         variables=name_variables(headers),
         quote=ascii,
-        has_audit=any(call.audit for call in calls),
+        format_call=_format_call,
     )
+
+
+def _format_form(form: Form) -> str:
+    """Returns the expression that creates the form, without the arguments that have their default."""
+    arguments = [ascii(form.page), ascii(form.action)]
+    for field, default in Form._field_defaults.items():
+        if getattr(form, field) != default:
+            arguments.append(f"{field}={getattr(form, field)!a}")
+    return f"Form({', '.join(arguments)})"
 
 
 def _format_call(call: Call) -> str:

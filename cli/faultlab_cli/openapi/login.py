@@ -20,9 +20,9 @@ _LOG_IN: Final = re.compile(
 )
 
 
-def has_credential(headers: Iterable[str], document: ApiDocument) -> bool:
+def has_credential(headers: Iterable[str], document: ApiDocument | None = None) -> bool:
     """Returns whether one of the headers' names is that of a credential, which makes a sign-up needless."""
-    declared = {str(scheme.get("name")).lower() for scheme in document.security_schemes}
+    declared = {str(scheme.get("name")).lower() for scheme in (document.security_schemes if document else ())}
     return any(name.lower() in declared or _CREDENTIAL.search(name) for name in headers)
 
 

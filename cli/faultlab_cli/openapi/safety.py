@@ -1,10 +1,12 @@
 """Decides from the document alone which operations may be tried, and names the reasons against one."""
 
 import re
+from collections.abc import Iterator, Mapping
 from enum import Enum
 from typing import Final
 from urllib.parse import unquote
 
+from faultlab.text import join_names
 from faultlab_cli.openapi.document import ApiDocument, Operation, extract_noun, is_local_path, split_words
 
 _DISRUPTION: Final = re.compile(
@@ -43,6 +45,8 @@ class Reason(Enum):
     NO_ID = "no response had a suitable id"
     UNSUPPORTED = "malformed, refers to another file, or needs a body other than JSON or a form"
     NO_SAMPLE = "no sample value fits a field's schema (an example in the document helps)"
+    REFUSED = "the sign-up, or the login after it, was refused"
+    NO_FORM = "no page showed the form each time, or its status varied"
     NO_ANSWER = "no complete response"
     SLOW = "too slow for a load"
     NO_TIME = "the trial ran out of time"
@@ -53,6 +57,19 @@ class LeftOut(Exception):
 
     def __init__(self, reason: Reason | int) -> None:
         self.reason = reason
+
+
+def describe_left_out(
+    left_out: Mapping[str, Reason | int], *, needs_credential: bool = True
+) -> Iterator[str]:
+    """Yields a line for each reason or HTTP status, with the number and some names of its operations."""
+    groups: dict[Reason | int, list[str]] = {}
+    for name, reason in left_out.items():
+        groups.setdefault(reason, []).append(name[:100])
+    for reason, names in groups.items():
+        text = reason.value if isinstance(reason, Reason) else f"status {reason}"
+        advice = " (--header supplies a credential)" if reason in (401, 403) and needs_credential else ""
+        yield f"{len(names):5}  {text}{advice}: {join_names(names, limit=3)}"
 
 
 def is_action(text: str) -> bool:
@@ -69,6 +86,14 @@ def _split_text(text: str) -> list[str]:
     """Returns the words of a path or a value, with `log-out` and its like as one word."""
     text = re.sub("(?i)(log|sign)[-_]?(out|off)", "/logout/", unquote(text))
     return split_words(re.sub("(?i)shut[-_]?down", "/shutdown/", text))
+
+
+def find_form_objection(purpose: str) -> Reason | None:
+    """Returns why a form with these words may not be submitted in a copy, or None."""
+    words = _split_text(purpose)
+    if ends_work(purpose) or any(map(_DISRUPTIVE_WRITE.fullmatch, words)):
+        return Reason.UNSAFE
+    return Reason.ACTION if is_action(purpose) or any(map(_SIDE_EFFECT.fullmatch, words)) else None
 
 
 def find_objection(operation: Operation, document: ApiDocument, *, allows_writes: bool) -> Reason | None:

@@ -1,10 +1,10 @@
-"""Sends bounded requests to one service, and finds its document or its pages."""
+"""Sends bounded requests to one service, and finds its document."""
 
 import contextlib
-import html
+import functools
 import re
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import Any, Final
 from urllib.parse import urljoin, urlsplit
 
@@ -18,7 +18,6 @@ from faultlab_kube.errors import InputError
 
 TIMEOUT_S: Final = 10
 MAX_REDIRECTS: Final = 3
-MAX_PAGES: Final = 20
 NO_RESPONSE: Final = 0
 """The status of a response that did not arrive or did not end, as in Locust."""
 _NOTHING: Final = f"nothing within {TIMEOUT_S} s and {parsing.MAX_BYTES >> 20} MiB"
@@ -86,24 +85,37 @@ class Service:
             )
         return httpx.Response(NO_RESPONSE)
 
-    def fetch(self, path: str) -> tuple[str, httpx.Response]:
-        """Gets a path, following redirects within the service. Returns the last path and its response."""
-        response = self.request("GET", path, headers=self.headers)
+    def fetch(
+        self, path: str, get: Callable[[str], httpx.Response] | None = None
+    ) -> tuple[str, httpx.Response]:
+        """Gets a path, following redirects within the service. Returns the last path and its response.
+
+        `get` replaces the plain GET, for example to keep cookies.
+        """
+        get = get or functools.partial(self.request, "GET", headers=self.headers)
+        response = get(path)
         for _ in range(MAX_REDIRECTS):
-            if response.has_redirect_location and (
-                target := self._resolve_link(path, response.headers["Location"])
-            ):
-                path = target
-                response = self.request("GET", target, headers=self.headers)
+            target = response.has_redirect_location and self.resolve_link(path, response.headers["Location"])
+            if not target or is_action(target):
+                break
+            path = target
+            response = get(path)
         return path, response
 
-    def _resolve_link(self, page: str, link: str) -> str | None:
-        """Returns the path of a link on a page, or None if it leads to another host or to an action."""
+    def resolve_link(self, page: str, link: str) -> str | None:
+        """Returns the path of a link on a page, or None if it leads to another host or to a debug toolbar.
+
+        Only this path may be requested. The link's host may be `localhost`, where the user's real application
+        listens.
+        """
+        host = self.headers.get("Host") or self._client.headers.get("Host", "")
         with contextlib.suppress(ValueError):
             url = urlsplit(urljoin(page, link))
-            is_own = url.scheme in ("", "http") and url.netloc in ("", self._client.headers.get("Host"))
-            if is_own and is_local_path(url.path) and "{" not in url.path and not is_action(url.path):
-                return url.path
+            # A proxy may pass the host on without its port.
+            is_own = url.scheme in ("", "http") and url.netloc in ("", host, host.partition(":")[0])
+            path = url.path or "/"
+            if is_own and is_local_path(path) and not re.search(r"\{|^/_+(debug|profiler)", path):
+                return path
         return None
 
     def fetch_document(self, path: str) -> ApiDocument:
@@ -126,15 +138,3 @@ class Service:
                 except (CliError, InputError) as error:
                     self.problems.insert(0, str(error))
         return None
-
-    def find_pages(self, probes: Sequence[str]) -> list[str]:
-        """Returns the paths that answer with 2xx, among the front page, its own links and the probes'."""
-        front, response = self.fetch("/")
-        links = (
-            re.findall(r"""(?i)<a\s[^<>]{0,500}?href=["']?([^"'\s<>]+)""", response.text)
-            if response.is_success
-            else []
-        )
-        paths = [self._resolve_link(front, html.unescape(link)) for link in [front, *probes, *links]]
-        pages = dict(map(self.fetch, list(dict.fromkeys(filter(None, paths)))[:MAX_PAGES]))
-        return [path for path, page in pages.items() if page.is_success]

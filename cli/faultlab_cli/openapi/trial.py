@@ -20,7 +20,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.openapi.document import PARAMETER, ApiDocument, Operation, extract_noun, split_words
 from faultlab_cli.openapi.ids import guess_ids, is_declared_id
 from faultlab_cli.openapi.login import has_credential, list_logins
-from faultlab_cli.openapi.safety import LeftOut, Reason, find_objection
+from faultlab_cli.openapi.safety import LeftOut, Reason, describe_left_out, find_objection
 from faultlab_cli.openapi.samples import ID_WORDS, Fields, Sampler
 from faultlab_cli.openapi.scalars import UNIQUE
 from faultlab_cli.openapi.service import Service
@@ -390,16 +390,12 @@ class Trial:
         if self._login_problem:
             yield self._login_problem
         login_calls = {call.name for login in self._logins for call in login.calls}
-        groups: dict[Reason | int, list[str]] = {}
-        for name, reason in self.left_out.items():
-            if name not in used:
-                groups.setdefault(Reason.ACCOUNT if name in login_calls else reason, []).append(name[:100])
-        for reason, names in groups.items():
-            text = reason.value if isinstance(reason, Reason) else f"status {reason}"
-            advice = (
-                " (--header supplies a credential)" if reason in (401, 403) and self._needs_credential else ""
-            )
-            yield f"{len(names):5}  {text}{advice}: {join_names(names, limit=3)}"
+        left_out = {
+            name: Reason.ACCOUNT if name in login_calls else reason
+            for name, reason in self.left_out.items()
+            if name not in used
+        }
+        yield from describe_left_out(left_out, needs_credential=self._needs_credential)
         if self.document.unread_paths:
             yield f"Not counted: {format_count(self.document.unread_paths, 'path')}, malformed or external."
         if audited:

@@ -67,10 +67,10 @@ def test_without_an_option_the_default_load_stays(lab):
 
 
 def test_a_root_that_answers_404_is_replaced_with_the_probes(lab):
-    assert "no probe has a path" in find()
+    assert "--path /api/notes/" in find()
     lab.api.answers["GET /health"] = 200, ""
     assert "GET / answers 404" in find()
-    assert "GET /health" in lab.search.call_args.args[0].load["locustfile"]["inline"]
+    assert "'/health'" in lab.search.call_args.args[0].load["locustfile"]["inline"]
     assert set(lab.api.requests) == {"GET /", "GET /health"}
 
 
@@ -85,6 +85,12 @@ def test_without_a_document_it_uses_own_links_and_follows_nothing_to_another_hos
         assert_mentions(find("--allow-writes"), "only gets /home and /notes.", "shows little")
     assert other.requests == []
     assert "GET /logout" not in lab.api.requests
+
+
+def test_a_path_joins_the_load_of_a_document(lab):
+    lab.api.answers["GET /report?year=1"] = 200, ""
+    assert "status 404: GET /typo" in find("--path", "/report?year=1", "--path", "/typo")
+    assert_mentions(lab.file.read_text(), "GET /notes", "GET /report?year=1")
 
 
 def test_a_header_reaches_the_load_through_a_secret_and_no_file(lab, cluster):
