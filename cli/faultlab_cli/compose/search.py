@@ -57,6 +57,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
                     out=folder,
                     host_header=copy.build_host_header(service),
                     is_copy=True,
+                    known_secrets=copy.translation.secret_finder.values,
                     repeat_options=options.arguments,
                 ).execute()
         finally:

@@ -105,6 +105,8 @@ class FindCommand:
     """The `Host` that a generated load sends, if it is not the Service's address."""
     is_copy: bool = False
     """Whether this call created the namespace, and so may destroy its data."""
+    known_secrets: Collection[str] = ()
+    """The secret values in a copy's settings."""
     repeat_options: Sequence[str] = ()
     """Further options for the `faultlab run` that repeats a reproducer."""
 
@@ -211,6 +213,7 @@ class FindCommand:
             allows_writes=self.allows_writes,
             headers=parse_headers(self.headers),
             host_header=self.host_header,
+            secrets=self.known_secrets,
             paths=self.paths,
             actions=self.actions,
             is_copy=self.is_copy,

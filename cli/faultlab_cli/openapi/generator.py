@@ -163,6 +163,7 @@ class LoadGenerator:
             allows_writes=self._options.allows_writes,
             is_isolated=self._options.is_isolated,
             actions=self._options.actions,
+            secrets=self._options.secrets,
         )
         writes = self._trial.list_writes()
         effect = "these writes, whose objects and accounts remain:" if writes else "writes nothing itself."
@@ -175,7 +176,7 @@ class LoadGenerator:
                 trial.run(service)
                 self._add_paths(trial, service)
             lines = list(map(escape_to_one_line, trial.describe()))
-            self.notes.append(lines[0])
+            self.notes += lines[: 2 if trial.login_problem else 1]
             for line in lines:
                 notify(line)
             if trial.calls:

@@ -1,6 +1,6 @@
 """The options that shape a generated load."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 
@@ -20,3 +20,5 @@ class LoadOptions:
     is_copy: bool
     is_isolated: bool
     """Whether the service is a copy without a route to the outside."""
+    secrets: Collection[str] = ()
+    """The values to mask where a response is quoted."""

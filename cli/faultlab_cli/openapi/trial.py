@@ -40,6 +40,7 @@ class Trial:
 
     A POST that is no create is tried only if `actions` names it, or if the service `is_isolated`: a copy with
     fresh volumes and no route to the outside. Raises CliError if the document lacks one of the `actions`.
+    `secrets` are the service's known ones, which are masked where a response is quoted.
     """
 
     def __init__(
@@ -50,6 +51,7 @@ class Trial:
         allows_writes: bool,
         is_isolated: bool = False,
         actions: Collection[str] = (),
+        secrets: Collection[str] = (),
     ) -> None:
         self.document = document
         self.calls: list[Call] = []
@@ -94,7 +96,9 @@ class Trial:
         self._logins = (
             list_logins(document) if allows_writes and not has_credential(headers, document) else []
         )
-        self._login_problem = ""
+        self.login_problem = ""
+        """The step at which the sign-up or the login failed, with its masked response; empty if none did."""
+        self._secrets = [*secrets, *(value.rpartition(" ")[2] for value in headers.values())]
         self._needs_credential = True
         """Whether a 401 or a 403 is best solved by --header, and not by repairing the sign-up."""
         self._last_responses: dict[str, httpx.Response] = {}
@@ -190,17 +194,17 @@ class Trial:
                 self.login = login
                 self._client = client
             if is_useful:
-                self._login_problem = ""
+                self.login_problem = ""
                 return
 
     def _note_login(self, login: Login, client: Client, refused_read: str) -> None:
         """Says at which step an attempt to log in failed, unless an earlier attempt got further."""
         sign_up = login.calls[0].name
         name = refused_read or (login.calls[-1].name if sign_up in self.succeeded else sign_up)
-        if self._login_problem and name == sign_up and not refused_read:
+        if self.login_problem and name == sign_up and not refused_read:
             return
         response = self._last_responses[name]
-        masker = Masker([client.password, *client.headers.values()], public=str(client.headers.get("Host")))
+        masker = Masker([client.password, *client.headers.values(), *self._secrets])
         body = " ".join(masker.mask(response.text[: 20 * MAX_QUOTE_LENGTH]).split())[:MAX_QUOTE_LENGTH]
         answer = f"{name} answered {response.status_code or 'nothing'}"
         if response.is_success:  # The body may hold a credential under a name that the masker does not know.
@@ -208,7 +212,7 @@ class Trial:
         elif body:
             answer += f": {body}"
         step = "The load logs in, but" if refused_read else "The sign-up" if name == sign_up else "The login"
-        self._login_problem = f"{step} {answer}"
+        self.login_problem = f"{step} {answer}"
         # Without a fault of the service, only an administrator or a verified account may get further.
         self._needs_credential = response.is_success or response.status_code in (401, 403)
 
@@ -387,8 +391,8 @@ class Trial:
         used = self._list_used()
         total = format_count(len(self.document.operations), "operation")
         yield f"The load covers {len(used)} of {total} in {self.document.source}."
-        if self._login_problem:
-            yield self._login_problem
+        if self.login_problem:
+            yield self.login_problem
         login_calls = {call.name for login in self._logins for call in login.calls}
         left_out = {
             name: Reason.ACCOUNT if name in login_calls else reason

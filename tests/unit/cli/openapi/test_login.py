@@ -32,7 +32,7 @@ def test_the_loads_sign_up_has_the_given_headers(monkeypatch):
     [
         ("POST /signup", (503, "no mail server"), "sign-up POST /signup answered 503: no mail server", False),
         ("POST /signup", (422, {"error": "bad address", "secret": "canary12"}), "bad address", False),
-        ("POST /signup", (400, "no tenant canary-tenant"), "400: no tenant", False),
+        ("POST /signup", (400, "no tenant canary-tenant in canary-db"), "400: no tenant", False),
         ("POST /signup", (403, "admins only"), "403: admins only", True),
         ("POST /login", (400, "not verified"), "The login POST /login answered 400: not verified", False),
         ("POST /login", (200, {"ticket": "canary12"}), "200 with no token or cookie", True),
@@ -42,7 +42,9 @@ def test_the_loads_sign_up_has_the_given_headers(monkeypatch):
 def test_a_failure_is_quoted_without_secrets(request_name, answer, message, advises_header):
     api = Notes(needs_login=True)
     api.answers[request_name] = answer
-    text = "\n".join(run_trial(api, headers={"Tenant": "canary-tenant"}).describe())
+    text = "\n".join(
+        run_trial(api, headers={"Tenant": "Name canary-tenant"}, secrets=["canary-db"]).describe()
+    )
     assert_mentions(text, message)
     assert ("--header" in text) == advises_header
     assert "canary" not in text
