@@ -343,6 +343,7 @@ class FindCommand:
                 status.update(Text(f"{format_clock(started + budget_s - time.monotonic())} left  {text}"))
 
             def reduce_load(limited: Collection[str]) -> Subject | None:
+                nonlocal started
                 dropped = generator.drop(limited) if generator and subject.has_generated_load else []
                 if not dropped:
                     return None
@@ -350,6 +351,7 @@ class FindCommand:
                     f"Because of a rate limit (429), the load no longer sends {join_names(dropped)}."
                 )
                 self._print(results.notes[-1])
+                started = time.monotonic()  # Like the trial, choosing the load does not count.
                 return subject.use_generated_load(supplied, [*dropped, *subject.left_out_operations])
 
             runner = ClusterRunner(

@@ -179,8 +179,9 @@ class Session:
         return observation
 
     def replace_subject(self, subject: Subject) -> None:
-        """Makes the later runs use a subject that differs only in its load."""
+        """Makes the later runs use a subject that differs only in its load. The budget begins anew."""
         self._subject = subject
+        self._started = self._clock()
 
     def doubt_health(self) -> None:
         """Makes the next `restore` check a running subject, although its latest run has passed."""

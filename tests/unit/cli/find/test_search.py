@@ -516,4 +516,5 @@ def test_the_search_goes_on_with_a_load_that_avoids_a_rate_limit(tmp_path):
     results = lab.search(make_shop(), 120, reduce_load=lambda _: reduced)
     assert lab.scenarios[1]["spec"]["warmUp"] == {"duration": "7s"}
     assert not results.stopped
+    assert results.elapsed_s == lab.now - 10
     assert_mentions("\n".join(results.notes), "might reach bank: GET /jars")
