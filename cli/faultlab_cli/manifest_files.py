@@ -183,7 +183,9 @@ def is_compose_tag(error: InputError) -> bool:
 
 
 def is_compose_file(path: Path) -> bool:
-    """Returns whether the path is a Compose file: by its content, or by its name if it cannot be parsed."""
+    """Returns whether the path is a Compose file: by its content, or by its name if that is unreadable."""
+    if not os.path.lexists(path):
+        return bool(_COMPOSE_NAME.fullmatch(path.name))
     try:
         # A pipe can be read only once.
         return os.path.isfile(path) and any(

@@ -86,6 +86,14 @@ Without = Annotated[
     list[str] | None,
     typer.Option("--without", metavar="SERVICE", help="Leave this Compose service out. May be repeated."),
 ]
+Setup = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--setup",
+        metavar="'SERVICE: COMMAND'",
+        help="Run a migration or a seed in this Compose service before the load. May be repeated.",
+    ),
+]
 AllowOutside = Annotated[
     bool,
     typer.Option(

@@ -27,6 +27,7 @@ from faultlab_cli.options import (
     Namespace,
     Overrides,
     RunWorld,
+    Setup,
     Without,
     WorldOption,
     make_output_option,
@@ -90,6 +91,7 @@ def find(
     ] = None,
     overrides: Overrides = None,
     without: Without = None,
+    setup: Setup = None,
     allow_outside: AllowOutside = False,
     keep: Annotated[bool, typer.Option("--keep", help="Leave a Compose file's copy running.")] = False,
     openapi: Annotated[
@@ -205,8 +207,10 @@ def find(
         from faultlab_cli.compose.project import ComposeOptions
         from faultlab_cli.compose.search import search_copy
 
-        options = ComposeOptions(Path(subject), overrides or (), without or (), allow_outside)
+        options = ComposeOptions(Path(subject), overrides or (), without or (), allow_outside, setup or ())
         raise typer.Exit(search_copy(command, options, keep=keep))
-    if overrides or without or allow_outside or keep:
-        raise CliError("--override, --without, --allow-outside and --keep apply only to a Compose file")
+    if overrides or without or setup or allow_outside or keep:
+        raise CliError(
+            "--override, --without, --setup, --allow-outside and --keep apply only to a Compose file"
+        )
     raise typer.Exit(command.execute())

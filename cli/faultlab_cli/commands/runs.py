@@ -22,6 +22,7 @@ from faultlab_cli.options import (
     Out,
     Overrides,
     RunWorldOption,
+    Setup,
     Summary,
     Without,
     WorldOption,
@@ -150,6 +151,7 @@ def run(
     ] = None,
     overrides: Overrides = None,
     without: Without = None,
+    setup: Setup = None,
     allow_outside: AllowOutside = False,
     compare_with: Annotated[
         str | None,
@@ -187,9 +189,9 @@ def run(
     if compose:
         from faultlab_cli.compose.project import ComposeOptions
 
-        compose_options = ComposeOptions(compose, overrides or (), without or (), allow_outside)
-    elif overrides or without or allow_outside:
-        raise CliError("--override, --without and --allow-outside need --compose FILE")
+        compose_options = ComposeOptions(compose, overrides or (), without or (), allow_outside, setup or ())
+    elif overrides or without or setup or allow_outside:
+        raise CliError("--override, --without, --setup and --allow-outside need --compose FILE")
     request = build_request(
         scenario,
         (*target.arguments, *(compose_options.arguments if compose_options else ())),

@@ -1,25 +1,33 @@
 """Runs a copy of a Compose application in a namespace of its own, and removes it afterwards."""
 
-from collections.abc import Iterator
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from typing import Final
 
 from rich.console import Console
 
 from faultlab.contract.labels import CHAOS, DIAGNOSTICS
 from faultlab.contract.replacement import CONSENT_LABEL
+from faultlab.masking import Masker
 from faultlab.text import join_names
 from faultlab_cli import lab
 from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
-from faultlab_cli.compose import images
+from faultlab_cli.compose import advice, images
 from faultlab_cli.compose.egress import DEFENCES, EgressWatch, build_egress_policy
-from faultlab_cli.compose.folders import find_folders
-from faultlab_cli.compose.front import choose_front, list_candidates
+from faultlab_cli.compose.failures import StartError
+from faultlab_cli.compose.folders import Builds, find_builds
+from faultlab_cli.compose.front import choose_front, list_candidates, recheck_candidates
 from faultlab_cli.compose.names import to_label
-from faultlab_cli.compose.project import ComposeOptions, read_project
+from faultlab_cli.compose.obstacles import is_dispensable
+from faultlab_cli.compose.pods import Pods
+from faultlab_cli.compose.project import ComposeOptions, find_host_access, load_project
+from faultlab_cli.compose.setup import parse_steps
 from faultlab_cli.compose.startup import Startup
+from faultlab_cli.compose.symptoms import MISSING_TABLE, has_symptom
 from faultlab_cli.compose.translation import PUBLISHED_SUFFIX, Translation
 from faultlab_cli.compose.volumes import build_manifest
 from faultlab_cli.errors import CliError
@@ -39,24 +47,44 @@ class Copy:
     """A copy of a project. Creating this object checks the project, and starts nothing. Raises CliError."""
 
     def __init__(
-        self, options: ComposeOptions, target: RunTarget, service: str | None, console: Console
+        self,
+        options: ComposeOptions,
+        target: RunTarget,
+        service: str | None,
+        console: Console,
+        find_options: Sequence[str] | None = None,
     ) -> None:
+        """`find_options` are the other options of `faultlab find`, or None for another command."""
         self._options = options
         self._target = target
         self._console = console
-        self._project = read_project(options, console)
-        self._candidates = list_candidates(self._project, service)
+        self._find_options = find_options
+        self._project = load_project(options, console)
         self._kind_cluster = None
         self._world = contexts.to_cluster_world(target.world)
-        self._folders = {}
-        if target.is_embedded:
-            self._folders = find_folders(self._project)
-        else:
-            kube = contexts.connect_existing(self._world, target.kubeconfig, target.context)
-            self._kind_cluster = images.find_kind_cluster(self._project, kube)
+        self._builds = Builds({}, {})
+        obstacles = find_host_access(self._project)
+        with obstacles.collect():
+            if target.is_embedded:
+                self._builds = find_builds(self._project, obstacles)
+            else:
+                kube = contexts.connect_existing(self._world, target.kubeconfig, target.context)
+                self._kind_cluster = images.find_kind_cluster(self._project, kube)
+        with obstacles.collect():
+            self._candidates = list_candidates(self._project, service)
+        with obstacles.collect():
+            self.setup = parse_steps(options.setup, self._project.services)
+        obstacles.check(f"A kind cluster runs any image. {self._advise_kind(options)}")
         self.translation = Translation(self._project, on_cluster=not target.is_embedded)
         self.policies = [] if options.allows_outside else [build_egress_policy(target.lab_namespace)]
         self.name = to_label(f"compose-{self._project.model['name']}")
+
+    @property
+    def public_options(self) -> ComposeOptions:
+        """The options, without the project's secrets."""
+        masker = Masker(self.translation.secret_finder.values, public=" ".join(self._project.services))
+        setup = [f"{service}: {masker.mask(command, 'script')}" for service, command in self.setup]
+        return replace(self._options, setup=setup)
 
     def print_plan(self) -> None:
         """Prints what will run, how it differs from Compose's containers, and what it can reach."""
@@ -66,6 +94,10 @@ class Copy:
         ]
         lines = [f"A copy of {self._options.file} runs {join_names(names)}, with fresh volumes."]
         lines += self.translation.list_notes()
+        for name, steps in self._builds.skipped.items():
+            if steps:
+                lines.append(f"Skipped in the build of {name}: {'; '.join(map(str, steps))}.")
+        lines += [f"Setup: {step}" for step in self.public_options.setup]
         if self._target.is_embedded:
             lines.append("The copy has no route out of the embedded world.")
             if not self._options.allows_outside:
@@ -112,7 +144,7 @@ class Copy:
                 kube.apply(policy, namespace)
             built = {}
             if target.is_embedded:
-                built = images.provide_embedded(project, self._folders, namespace, cleanup, console)
+                built = images.provide_embedded(project, self._builds.folders, namespace, cleanup, console)
             elif self._kind_cluster:
                 built = images.provide_on_kind(project, self._kind_cluster, console)
             if keep:
@@ -129,12 +161,54 @@ class Copy:
             for note in self.translation.list_notes():
                 if note not in planned:  # It comes from an image.
                     self._print(note)
-            startup = Startup(kube, namespace, self.translation, console)
-            startup.run()
-            front = choose_front(startup, self._candidates)
+            pods = Pods(kube, namespace, self.translation, is_embedded=target.is_embedded)
+            self._startup = Startup(pods, self.setup, console)
+            with self._explain_failure():
+                self._startup.run()
+                front = choose_front(self._startup, self._candidates)
             if not self._options.allows_outside:
                 cleanup.enter_context(EgressWatch(OperatorPod(kube, target.lab_namespace), namespace).run())
             yield namespace, front
+
+    def check_candidates(self) -> None:
+        """Raises CliError if a service of the running copy that could get the load keeps exiting."""
+        with self._explain_failure():
+            recheck_candidates(self._startup, self._candidates)
+
+    def explain_server_errors(self, front: str, errors: Mapping[str, int]) -> list[str]:
+        """Returns sentences on the requests to SERVICE:PORT that got a 5xx, given their statuses by name."""
+        (name,) = (
+            name for name in self._candidates if front.startswith(f"{to_label(name)}{PUBLISHED_SUFFIX}:")
+        )
+        return advice.explain_server_errors(self._startup.pods, name, errors, has_setup=bool(self.setup))
+
+    @contextmanager
+    def _explain_failure(self) -> Iterator[None]:
+        """Adds the likely cause and the remedies to a StartError of the block."""
+        try:
+            yield
+        except StartError as error:
+            name = error.service
+            lines = [str(error), *advice.explain_withheld_files(name, error.log, self.translation)]
+            if len(lines) == 1:
+                lines += advice.explain_skipped_steps(name, error.log, self._builds.skipped.get(name, ()))
+            if has_symptom(error.log, MISSING_TABLE) and not self.setup:
+                lines.append(advice.explain_missing_tables(self._startup.pods, name))
+            if self._target.is_embedded:
+                kind_advice = self._advise_kind(self.public_options)
+                lines.append(f"A kind cluster runs the real image, as Docker does. {kind_advice}")
+            lines.append("--keep lets you look inside the copy.")
+            if name not in self._candidates and is_dispensable(self._project.services, name):
+                lines[-1] += f" If the application does not need {name}, add --without {name}"
+            raise CliError("\n".join(lines)) from error
+
+    def _advise_kind(self, options: ComposeOptions) -> str:
+        """Returns a sentence with the command that uses kind."""
+        remedy = "add --context kind-faultlab"
+        if self._find_options is not None:
+            words = ["faultlab", "find", *options.arguments[1:], *self._find_options]
+            remedy = f"run:\n  {shlex.join(words)} --context kind-faultlab"
+        return f"Start one (`faultlab docs kubernetes`), and {remedy}"
 
     def build_host_header(self, front: str) -> str:
         """Returns the `Host` that a browser sends to the SERVICE:PORT that `start` has yielded."""
@@ -171,4 +245,4 @@ class Copy:
             self._print(f"Namespace {metadata['name']} could not be removed: {error}")
 
     def _print(self, text: str) -> None:
-        self._console.print(text, highlight=False, soft_wrap=True)
+        self._console.print(text, markup=False, highlight=False, soft_wrap=True)

@@ -1,29 +1,51 @@
 """Decides which of a project's images the embedded world builds from folders, and which ones need kind."""
 
 import os
-from typing import TYPE_CHECKING
+import re
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from faultlab_cli.compose.images import add_image_volumes, get_build_arguments
+from faultlab_cli.compose.obstacles import Obstacles, is_tool
 from faultlab_cli.compose.project import Project
 from faultlab_cli.compose.translation import get_image
-from faultlab_cli.errors import CliError
 from faultlab_cli.images import build_masker, open_resolver
-from faultlab_embedded.images.errors import ImageError, UnknownImage
+from faultlab_embedded.images.errors import ImageError, NotPython, UnknownImage
 
 if TYPE_CHECKING:
     from faultlab_embedded.images.folders.registry import Folder
+    from faultlab_embedded.images.folders.stage import SkippedStep
+    from faultlab_embedded.images.resolver import Resolver
+
+_PLAIN_IMAGES: Final = {
+    "postgres": "postg(res|is)|timescale|pgvector",
+    "redis": "redis|valkey|keydb|dragonfly",
+    "mysql": "mysql|mariadb|percona",
+    "mongo": "mongo",
+    "rabbitmq": "rabbitmq",
+}
+"""The images that may stand in for those whose names match."""
 
 
-def find_folders(project: Project) -> dict[str, "Folder"]:
-    """Returns what the embedded world has to build, by service. Raises CliError for images that need kind."""
-    folders = {}
-    problems = []
+class Builds(NamedTuple):
+    """What the embedded world builds, by service."""
+
+    folders: dict[str, "Folder"]
+    skipped: dict[str, list["SkippedStep"]]
+    """The steps that it does not run, without secrets."""
+
+
+def find_builds(project: Project, obstacles: Obstacles) -> Builds:
+    """Returns what the embedded world has to build, and adds the images that need kind to `obstacles`."""
+    builds = Builds({}, {})
     with open_resolver() as resolver:
         from faultlab_embedded.images.folders import indexes, recipe
         from faultlab_embedded.images.folders.registry import Folder
 
         for name, service in project.services.items():
-            image = problem = get_image(project, name)
+            image = get_image(project, name)
+            base = service.get("image", "")
+            problem = image
             if (build := service.get("build")) and "dockerfile_inline" not in build:
                 folder = Folder(
                     build["context"],
@@ -32,20 +54,37 @@ def find_folders(project: Project) -> dict[str, "Folder"]:
                     get_build_arguments(build),
                     pip_variables=indexes.read_shell_variables(),
                 )
+                paths = [Path(os.path.realpath(path)) for path in (folder.path, folder.dockerfile)]
+                if name in obstacles.host_access and not all(
+                    path.is_relative_to(project.root) for path in paths
+                ):
+                    continue  # Nothing outside the project is read.
+                masker = build_masker(folder.build_args)
                 try:
-                    add_image_volumes(service, recipe.read(image, folder).volumes)
-                    folders[name] = folder
-                    continue
+                    stage = recipe.read(image, folder)
+                except NotPython as error:
+                    base = masker.mask(error.base)
+                    problem = f"it is built from {base}, and is not Python code"
                 except ImageError as error:
-                    problem = build_masker(folder.build_args).mask(str(error))
-            try:
-                if not resolver.folders.find(image):
-                    resolver.find_program(image)
-            except UnknownImage:
-                problems.append(f"\n  {name}: {problem}")
-    if problems:
-        raise CliError(
-            f"the embedded world cannot run these images:{''.join(problems)}\nUse a kind cluster "
-            "(--context kind-faultlab), or leave services out with --without"
-        )
-    return folders
+                    base = ""
+                    problem = masker.mask(str(error))
+                else:
+                    add_image_volumes(service, stage.volumes)
+                    builds.folders[name] = folder
+                    builds.skipped[name] = [
+                        step._replace(description=masker.mask(step.description)) for step in stage.skipped
+                    ]
+                    continue
+            if not _can_run(resolver, image):
+                obstacles.images[name] = problem
+                for plain, pattern in _PLAIN_IMAGES.items():
+                    if re.search(pattern, base) and not is_tool(name, service) and _can_run(resolver, plain):
+                        obstacles.plain_images[name] = plain
+    return builds
+
+
+def _can_run(resolver: "Resolver", image: str) -> bool:
+    try:
+        return bool(resolver.folders.find(image) or resolver.find_program(image))
+    except UnknownImage:
+        return False

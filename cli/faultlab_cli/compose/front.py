@@ -7,17 +7,18 @@ import httpx
 
 from faultlab_cli.cluster.remote import Forwarder, build_api_server
 from faultlab_cli.compose.names import to_label
+from faultlab_cli.compose.obstacles import is_tool
 from faultlab_cli.compose.project import Project
 from faultlab_cli.compose.startup import POLL_INTERVAL_S, Startup
 from faultlab_cli.compose.stores import identify_server
 from faultlab_cli.compose.translation import PUBLISHED_SUFFIX, SERVICE_LABEL, list_published_ports
-from faultlab_cli.discovery import vocabulary
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
 from faultlab_kube.remote.client import PodName
 
 FIRST_ANSWER_TIMEOUT_S: Final = 120
-OTHER_ANSWERS_TIMEOUT_S: Final = 10
+OTHER_ANSWERS_TIMEOUT_S: Final = 30
+"""How much later than the first a candidate may answer. One that has crashed is awaited longer."""
 
 
 def find_loaded_port(scenario: Document) -> str | None:
@@ -45,7 +46,7 @@ def list_candidates(project: Project, requested: str | None) -> dict[str, list[i
             if port:
                 service.setdefault("ports", []).insert(0, {"target": int(port)})
             candidates[name] = [int(port)] if port else list_published_ports(service)
-        elif not wanted and not vocabulary.matches_name(vocabulary.TOOL, {**service, "name": name}):
+        elif not wanted and not is_tool(name, service):
             candidates[name] = list_published_ports(service)
     if not any(candidates.values()):
         names = [name for name, service in project.services.items() if not identify_server(service)]
@@ -58,18 +59,7 @@ def list_candidates(project: Project, requested: str | None) -> dict[str, list[i
 
 def choose_front(startup: Startup, candidates: dict[str, list[int]]) -> str:
     """Returns SERVICE:PORT of the one candidate that answers HTTP. Raises CliError for none or several."""
-    answering: dict[str, int] = {}
-    deadline = time.monotonic() + FIRST_ANSWER_TIMEOUT_S
-    while len(answering) < len(candidates) and time.monotonic() < deadline:
-        time.sleep(POLL_INTERVAL_S)
-        startup.observe()
-        for name, ports in candidates.items():
-            for port in ports:
-                if name not in answering and _answers_http(startup, name, port):
-                    answering[name] = port
-                    deadline = min(deadline, time.monotonic() + OTHER_ANSWERS_TIMEOUT_S)
-    if not answering:
-        raise startup.build_error(next(iter(candidates)), "answers HTTP on no published port")
+    answering = _await_answers(startup, candidates)
     if len(answering) > 1:
         choices = "".join(f"\n  --service {name}:{port}" for name, port in answering.items())
         raise CliError(f"several services answer HTTP. Choose where the load goes:{choices}")
@@ -82,9 +72,53 @@ def choose_front(startup: Startup, candidates: dict[str, list[int]]) -> str:
     return f"{to_label(name)}{PUBLISHED_SUFFIX}:{port}"
 
 
+def recheck_candidates(startup: Startup, candidates: dict[str, list[int]]) -> None:
+    """Raises CliError if a candidate has exited since the last look, and does not stay up when it is back."""
+    before = dict(startup.exits)
+    startup.observe()
+    exited = {name: ports for name, ports in candidates.items() if startup.exits[name] > before[name]}
+    for name in exited:
+        if startup.exits[name] > before[name] + 1:
+            raise startup.build_error(name, "keeps exiting")
+    if exited:
+        _await_answers(startup, exited)
+
+
+def _await_answers(startup: Startup, candidates: dict[str, list[int]]) -> dict[str, int]:
+    """Returns the port of each candidate that answers HTTP. Raises CliError for none, or if one has failed.
+
+    A silent candidate is passed over only if it has run without a crash. Otherwise the load could go to a
+    dashboard, and pass while the application is down.
+    """
+    answering: dict[str, int] = {}
+    crashed: list[str] = []
+    deadline = time.monotonic() + FIRST_ANSWER_TIMEOUT_S
+    others_deadline = deadline
+    silent = [name for name in candidates if startup.translation.workloads[name]["kind"] != "Job"]
+    while silent and time.monotonic() < (deadline if crashed else others_deadline):
+        time.sleep(POLL_INTERVAL_S)
+        startup.observe(silent)
+        for name in silent:
+            if name in startup.ended:
+                raise startup.build_error(name, "has ended, so it cannot get the load")
+            for port in candidates[name]:
+                if name not in answering and _answers_http(startup, name, port):
+                    answering[name] = port
+                    others_deadline = min(others_deadline, time.monotonic() + OTHER_ANSWERS_TIMEOUT_S)
+        silent = [name for name in silent if name not in answering]
+        crashed = [name for name in silent if startup.has_crashed(name)]
+    if crashed or not answering:
+        raise startup.build_error([*crashed, *candidates][0], "answers HTTP on no published port")
+    for name in silent:
+        startup.console.print(
+            f"{name} answers HTTP on no published port, so it gets no load.", highlight=False
+        )
+    return answering
+
+
 def _answers_http(startup: Startup, name: str, port: int) -> bool:
     """Returns whether `GET /` gets a response with any status."""
-    pods = startup.list_pods(name)
+    pods = startup.pods.list_by_service(name)
     if not pods:
         return False
     pod = PodName(startup.namespace, pods[0]["metadata"]["name"])

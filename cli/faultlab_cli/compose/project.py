@@ -12,6 +12,8 @@ from typing import Final
 
 from rich.console import Console
 
+from faultlab.masking import mask_text
+from faultlab_cli.compose.obstacles import Obstacles
 from faultlab_cli.compose.sources import Sources
 from faultlab_cli.errors import CliError
 from faultlab_cli.images import open_resolver, show_progress_bar
@@ -22,6 +24,7 @@ CONFIG_TIMEOUT_S: Final = 60
 _LIMIT_MEMORY: Final = ("sh", "-c", 'ulimit -d 1048576 2>/dev/null; exec "$@"', "sh")
 """Gives a command 1 GiB, in case Compose expands a project further than `Sources` has foreseen."""
 TIME_ZONE_FILES: Final = ("/etc/localtime", "/etc/timezone")
+_DEFAULT_STEMS: Final = ("compose", "docker-compose")
 _HOST_ACCESS_KEYS: Final = ("privileged", "devices", "gpus", "use_api_socket", "provider")
 _NAMESPACE_KEYS: Final = ("network_mode", "pid", "ipc", "uts", "userns_mode", "cgroup")
 
@@ -34,6 +37,8 @@ class ComposeOptions:
     overrides: Sequence[Path] = ()
     without: Sequence[str] = ()
     allows_outside: bool = False
+    setup: Sequence[str] = ()
+    """The values of `--setup`. They may have secrets."""
 
     @property
     def arguments(self) -> list[str]:
@@ -41,6 +46,9 @@ class ComposeOptions:
         words = ["--compose", str(self.file)]
         words += [f"--override={file}" for file in self.overrides]
         words += [f"--without={name}" for name in self.without]
+        for step in self.setup:
+            service, colon, command = step.partition(":")
+            words += ["--setup", service + colon + mask_text(command, "script")]
         return [*words, "--allow-outside"] if self.allows_outside else words
 
 
@@ -68,16 +76,30 @@ class Project:
 
 
 def read_project(options: ComposeOptions, console: Console) -> Project:
-    """Returns the project without the services that are left out. Raises CliError."""
+    """Returns the project without the services that are left out. Raises CliError, also for host access."""
+    project = load_project(options, console)
+    find_host_access(project).check()
+    return project
+
+
+def load_project(options: ComposeOptions, console: Console) -> Project:
+    """Like `read_project`, but leaves `find_host_access` to the caller, who must not copy any file before."""
     file = options.file
+    if not os.path.lexists(file):
+        others = [
+            str(path) for path in sorted(file.parent.glob("*compose*.y*ml")) if ".override." not in path.name
+        ]
+        hint = f". Did you mean {' or '.join(others[:5])}?" if others else ""
+        raise CliError(f"{file}: No such file{hint}")
     files = [file, *options.overrides]
     root = _find_root(file)
     sources = Sources(root)
-    if not options.overrides and file.stem in ("compose", "docker-compose"):
-        files += map(sources.confine, sorted(file.parent.glob(f"{file.stem}.override.y*ml"))[-1:])
+    if not options.overrides:
+        files += map(sources.confine, _find_default_override(file))
     sources.read(files)
     text = "\n".join(sources.texts.values())
-    command = [*_find_compose(console), *(f"--file={path}" for path in files), "config"]
+    command = [*_find_compose(console), f"--project-name={sources.name}"]
+    command += [*(f"--file={path}" for path in files), "config"]
     process = _run_compose([*command, "--format", "json"], file)
     # Compose's own warnings may quote a part of a secret, so only names from the Compose files are shown.
     for name in dict.fromkeys(re.findall(r"\$\{?(\w+)", text)):
@@ -96,7 +118,7 @@ def read_project(options: ComposeOptions, console: Console) -> Project:
 
 
 def select_services(project: Project, without: Sequence[str]) -> None:
-    """Removes the services `without`. Raises CliError if one of the others needs access to the host."""
+    """Removes the services `without`. Raises CliError for an unknown one, or if too few or many remain."""
     services = project.model.setdefault("services", {})
     if unknown := sorted(set(without) - services.keys()):
         raise CliError(f"--without {unknown[0][:100]}: expected a service ({', '.join(services)})")
@@ -104,19 +126,22 @@ def select_services(project: Project, without: Sequence[str]) -> None:
     project.builds.update(
         {name: service["build"] for name, service in services.items() if "build" in service}
     )
-    refusals = {}
     for name, service in project.services.items():
         if service.get("image") in builds:  # Another service builds this image.
             service.setdefault("build", builds[service.get("image")])
         if name in without or count_replicas(service) == 0:
             del services[name]
-        elif needs := list(_list_host_access(project, name)):
-            refusals[name] = f"\n  {name} needs {', '.join(needs)}"
-    if refusals:
-        advice = " ".join(f"--without {name}" for name in refusals)
-        raise CliError(f"a copy gets no access to the host:{''.join(refusals.values())}\nAdd {advice}")
     if not 0 < len(services) <= MAX_SERVICES:
         raise CliError(f"expected 1 to {MAX_SERVICES} services in the active profiles, found {len(services)}")
+
+
+def find_host_access(project: Project) -> Obstacles:
+    """Returns what the services need from the host."""
+    obstacles = Obstacles(project.services)
+    for name in project.services:
+        if needs := list(_list_host_access(project, name)):
+            obstacles.host_access[name] = needs
+    return obstacles
 
 
 def count_replicas(service: Document) -> int:
@@ -149,6 +174,18 @@ def _list_host_access(project: Project, name: str) -> Iterator[str]:
             yield "the Docker socket"
         elif path not in TIME_ZONE_FILES and not Path(os.path.realpath(path)).is_relative_to(project.root):
             yield f"a path outside the project ({path})"
+
+
+def _find_default_override(file: Path) -> list[Path]:
+    """Returns the file that `docker compose` merges into one of a default name, if there is one."""
+    if file.stem not in _DEFAULT_STEMS:
+        return []
+    for stem in sorted(_DEFAULT_STEMS, key=lambda stem: stem != file.stem):
+        if stem != file.stem and any(file.parent.glob(f"{stem}.y*ml")):
+            break  # That file's override is not this one's.
+        if overrides := sorted(file.parent.glob(f"{stem}.override.y*ml")):
+            return overrides[-1:]
+    return []
 
 
 def _find_root(file: Path) -> Path:

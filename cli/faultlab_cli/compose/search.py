@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 
 from faultlab_cli.compose.copy import Copy
 from faultlab_cli.compose.files import MANIFESTS_FILE
@@ -12,6 +13,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.find.command import FindCommand
 from faultlab_cli.find.continuation import read_results
 from faultlab_cli.find.results import RESULTS_FILE
+from faultlab_cli.openapi.generator import parse_headers
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder
 from faultlab_cli.runs.ci import CiReports
@@ -25,7 +27,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
         command.check_options()
         if command.request.only or command.request.client or command.logins:
             raise CliError("--only, --client and --login do not apply to a Compose file")
-        copy = Copy(options, command.target, command.service, command.console)
+        copy = Copy(options, command.target, command.service, command.console, _list_options(command))
         command = replace(
             command,
             protected=_name_workloads(copy, "--protect", command.protected),
@@ -58,7 +60,10 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
                     host_header=copy.build_host_header(service),
                     is_copy=True,
                     known_secrets=copy.translation.secret_finder.values,
-                    repeat_options=options.arguments,
+                    repeat_options=copy.public_options.arguments,
+                    setup=copy.public_options.setup,
+                    explain_server_errors=partial(copy.explain_server_errors, service),
+                    check_services=copy.check_candidates,
                 ).execute()
         finally:
             # `--continue` accepts only a folder that is empty or has results, and may have chosen another.
@@ -66,6 +71,21 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
             if not command.continued or ((folder / RESULTS_FILE).exists() and not file.exists()):
                 folder.mkdir(parents=True, exist_ok=True)
                 file.write_text(copy.translation.format_manifests(copy.policies), "utf-8")
+
+
+def _list_options(command: FindCommand) -> list[str]:
+    """Returns the options that choose the load, for a command that the lab proposes."""
+    words = ["--allow-writes"] if command.allows_writes else []
+    values = [("--service", command.service), ("--openapi", command.openapi)]
+    values.append(("--locustfile", str(command.request.locustfile or "")))
+    values += [("--path", path) for path in command.paths]
+    values += [("--send", action) for action in command.actions]
+    values += [("--header", f"{name}: VALUE") for name in parse_headers(command.headers)]
+    values += [("--protect", name) for name in command.protected]
+    for option, value in values:
+        if value:
+            words += [option, value]
+    return words
 
 
 def _name_workloads(copy: Copy, option: str, names: Sequence[str]) -> list[str]:

@@ -1,6 +1,7 @@
 """Reads the files of a project before Compose does, which follows any path and has no limits of its own."""
 
 import os
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -15,6 +16,7 @@ MAX_NESTING: Final = 20
 """The longest chain of `include` and `extends`."""
 MAX_READ_BYTES: Final = 16 * 2**20
 """A file counts each time that it is used."""
+_PROJECT_NAME: Final = "COMPOSE_PROJECT_NAME"
 
 
 class Sources:
@@ -27,6 +29,8 @@ class Sources:
         self._root = root
         self._interpolator = Interpolator()
         self._bytes_read = 0
+        self.name = ""
+        """The project's name. Compose must be given it, because a path may depend on it."""
         self.texts: dict[Path, str] = {}
         """The text of each Compose file."""
         self.env_files: dict[str, list[str]] = {}
@@ -42,7 +46,9 @@ class Sources:
         else:
             env_files = [self.confine(folder / ".env")]
         variables = self._read_variables(env_files, os.environ)
-        self._read_project(files, folder, variables, 0)
+        self.name = self._find_name(files, variables)
+        variables[_PROJECT_NAME] = self.name
+        self._read_project(files, folder, folder, variables, 0)
         for paths in self.env_files.values():
             self._read_variables(map(Path, paths), variables)
 
@@ -52,8 +58,26 @@ class Sources:
             raise CliError(f"{path} leads outside the project, to {real}: copy the file into {self._root}")
         return path
 
-    def _read_project(self, files: Sequence[Path], folder: Path, variables: Variables, depth: int) -> None:
-        """Reads files whose paths are relative to `folder`, and those that they include and extend."""
+    def _find_name(self, files: Sequence[Path], variables: Variables) -> str:
+        """Returns the project's name, which Compose makes a variable before it reads any path."""
+        name = ""
+        for file in files:
+            for document in map(_as_dict, self._parse(file)):
+                if document.get("name") and isinstance(document["name"], str):
+                    with _report_errors(file):
+                        name = self._interpolator.expand(document["name"], variables)
+        folder = os.path.basename(os.path.abspath(files[0].parent))
+        names = [variables.get(_PROJECT_NAME, ""), name, folder]
+        normalized = [re.sub("[^a-z0-9_-]", "", name.lower()).lstrip("_-") for name in names]
+        return next(filter(None, normalized), "")
+
+    def _read_project(
+        self, files: Sequence[Path], folder: Path, old_folder: Path, variables: Variables, depth: int
+    ) -> None:
+        """Reads files whose paths are relative to `folder`, and those that they include and extend.
+
+        `old_folder` is where older versions of Compose look for an include's own files instead.
+        """
         for file in files:
             for document in self._load(file, variables):
                 _check_nesting(depth, file)
@@ -63,8 +87,12 @@ class Sources:
                     folders = _list_paths(options.get("project_directory"), folder)
                     inner = [*folders, *(path.parent for path in paths), folder][0]
                     env_files = _list_paths(options.get("env_file"), folder) or [inner / ".env"]
+                    _check_include(options, file, folder, old_folder)
                     included = self._read_variables(map(self.confine, env_files), variables)
-                    self._read_project(paths, inner, included, depth + 1)
+                    # They make it relative to the including folder, but resolve it in the current one.
+                    is_absolute = os.path.isabs(str(options.get("project_directory")))
+                    old_inner = inner if is_absolute else Path(os.path.relpath(inner, folder))
+                    self._read_project(paths, inner, old_inner, included, depth + 1)
                 services = _as_dict(document.get("services"))
                 for name in services:
                     paths = self._list_env_files(name, services, file, folder, variables, depth)
@@ -94,16 +122,19 @@ class Sources:
 
     def _load(self, file: Path, variables: Variables) -> list[dict[str, Any]]:
         """Returns the documents of a Compose file, with their variables replaced."""
-        self._admit(file)
-        try:
-            self.texts[file] = parsing.read_text(file)
-            documents = parsing.parse(self.texts[file], str(file), as_text=True)
-        except InputError as error:
-            raise CliError(str(error)) from error
+        documents = self._parse(file)
         with _report_errors(file):
             return list(map(_as_dict, self._interpolator.expand(documents, variables)))
 
-    def _read_variables(self, env_files: Iterable[Path], fixed: Variables) -> Variables:
+    def _parse(self, file: Path) -> list[Any]:
+        self._admit(file)
+        try:
+            self.texts[file] = parsing.read_text(file)
+            return parsing.parse(self.texts[file], str(file), as_text=True)
+        except InputError as error:
+            raise CliError(str(error)) from error
+
+    def _read_variables(self, env_files: Iterable[Path], fixed: Variables) -> dict[str, str]:
         """Returns the variables in `fixed`, and the others that the files set."""
         variables = dict(fixed)
         for file in filter(_has_content, env_files):
@@ -131,6 +162,24 @@ def _report_errors(file: Path) -> Iterator[None]:
         raise CliError(f"{file}: {getattr(error, 'strerror', error)}") from error
     except RecursionError as error:
         raise CliError(f"{file}: its variables are nested too deeply") from error
+
+
+def _check_include(options: dict[str, Any], file: Path, folder: Path, old_folder: Path) -> None:
+    """Raises CliError if Compose may take an include's `env_file` or `project_directory` for another path."""
+    for path in _list_paths(options.get("project_directory"), folder):
+        if not os.path.isdir(path):  # Compose would use its parent.
+            raise CliError(f"{file}: the project_directory {path} is no folder")
+    for key in ("env_file", "project_directory"):
+        for path, other in zip(
+            *(_list_paths(options.get(key), base) for base in (folder, old_folder)), strict=True
+        ):
+            # Compose reports a missing env file, but `..` leads out of a missing folder.
+            is_usable = key == "project_directory" or os.path.exists(other)
+            if is_usable and os.path.abspath(path) != os.path.abspath(other):
+                raise CliError(
+                    f"{file}: some versions of Compose take the {key} of its include for "
+                    f"{os.path.abspath(other)}: write it as an absolute path"
+                )
 
 
 def _check_nesting(depth: int, file: Path) -> None:

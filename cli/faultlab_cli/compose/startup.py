@@ -2,75 +2,132 @@
 
 import json
 import time
-from contextlib import suppress
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from rich.console import Console
 
 from faultlab.contract.labels import LOAD
-from faultlab.masking import Masker
-from faultlab_cli.cluster.kube import ApiError, Document, Kube
+from faultlab_cli.cluster.kube import Document
+from faultlab_cli.compose.failures import Circumstances, Failure, FailureDetector, StartError
 from faultlab_cli.compose.names import to_label
-from faultlab_cli.compose.translation import SERVICE_LABEL, Translation, list_published_ports, may_exit
+from faultlab_cli.compose.pods import Pods, get_container_status
+from faultlab_cli.compose.setup import SetupStep, run_step
+from faultlab_cli.compose.stores import identify_server
+from faultlab_cli.compose.symptoms import TAIL_LINES
+from faultlab_cli.compose.translation import SERVICE_LABEL, list_published_ports, may_exit
 from faultlab_cli.compose.volumes import build_manifest
-from faultlab_cli.errors import CliError
 from faultlab_cli.runs.secrets import COPY_SECRET
 from faultlab_operator.common.readiness import is_pod_ready
 
 START_TIMEOUT_S: Final = 600
 POLL_INTERVAL_S: Final = 0.5
-MAX_RESTARTS: Final = 4
-"""A service may exit a few times until its dependencies are ready."""
+PATIENCE_S: Final = 40
+"""After this long without progress, the user sees what is awaited, and the setup is tried."""
 MAX_MASKED_BYTES: Final = 60_000
 """The list of secrets must fit into one environment variable."""
 ONE_OFF_S: Final = 30
 """A service without a readiness probe counts as long-running once it has run for this long."""
 _FIRST_REVISION: Final = "first"
-_PERMANENT_REASONS: Final = ("ImagePullBackOff", "InvalidImageName")
 
 
 class Startup:
-    """Creates the objects of a translation in a namespace. Its methods raise CliError."""
+    """Creates the objects of a translation in a namespace, and runs the setup. Its methods raise CliError.
 
-    def __init__(self, kube: Kube, namespace: str, translation: Translation, console: Console) -> None:
-        self.kube = kube
-        self.namespace = namespace
-        self.translation = translation
-        self._console = console
-        self._pods_path = f"/api/v1/namespaces/{namespace}/pods"
+    The setup runs once all services are ready. If one does not get ready, it is tried earlier.
+    """
+
+    def __init__(self, pods: Pods, setup: Sequence[SetupStep], console: Console) -> None:
+        self.pods = pods
+        self.kube = pods.kube
+        self.namespace = pods.namespace
+        self.translation = pods.translation
+        self.console = console
+        self.ended: set[str] = set()
+        """The services that have exited with 0, and stay stopped."""
+        self.exits: dict[str, int] = {}
+        """How often each service's container has ended."""
+        self._setup = list(setup)
+        """The steps that have not succeeded yet."""
+        self._may_set_up_early = True
+        services = self.translation.project.services
+        self._stores = {name for name, service in services.items() if identify_server(service)}
+        self._created: set[str] = set()
         self._started_at: dict[str, float] = {}
         self._ready: set[str] = set()
-        self._ended: set[str] = set()
+        self._restarted: set[str] = set()
+        self._stuck: set[str] = set()
+        self._detectors: dict[tuple[str, str], FailureDetector] = {}
+        """By the pod's uid and the container's name."""
         self._unmanaged: set[str] = set()
         """The services that may turn out to be one-off, and whose pods have no Deployment yet."""
 
     def run(self) -> None:
-        """Returns when every service is ready, or has ended successfully."""
+        """Returns when the setup has run, and every service is ready or has ended successfully."""
         translation = self.translation
         volumes = self.translation.volumes
         for manifest in (*volumes.secrets.values(), *volumes.claims.values(), *translation.services):
             self.kube.apply(manifest, self.namespace)
         self._store_masked_values()
-        created: list[str] = []
+        self._await_services()
+        if self._setup:
+            if error := self._run_setup():
+                raise error
+            self.observe()
+            self._await_services()
+        for name in sorted(self._unmanaged - self.ended):
+            self._adopt(name)
+
+    def _await_services(self) -> None:
+        """Starts each service once its dependencies allow it, and returns when all have settled."""
+        workloads = self.translation.workloads
         deadline = time.monotonic() + START_TIMEOUT_S
-        while waiting := [name for name in translation.workloads if not self._is_settled(name)]:
+        progress = set[str]()
+        report_at = time.monotonic() + PATIENCE_S
+        while waiting := [name for name in workloads if not self._is_settled(name)]:
             if time.monotonic() > deadline:
                 raise self.build_error(waiting[0], f"is not ready after {START_TIMEOUT_S // 60} minutes")
+            if not progress.issuperset(self._ready):
+                progress |= self._ready
+                report_at = time.monotonic() + PATIENCE_S
+            elif time.monotonic() > report_at:
+                report_at = deadline
+                for name in sorted(self._created - self._ready):
+                    self._print(f"Still waiting for {name}{self.pods.quote(self._describe(name)[-3:])}")
+                self._set_up_early()
             for name in waiting:
-                if name not in created and self._can_start(name):
-                    self._console.print(f"Starting {name}", highlight=False)
+                if name not in self._created and self._can_start(name):
+                    self._print(f"Starting {name}")
                     self._create(name)
-                    created.append(name)
+                    self._created.add(name)
             time.sleep(POLL_INTERVAL_S)
             self.observe()
-        for name in sorted(self._unmanaged - self._ended):
-            self._adopt(name)
+
+    def _run_setup(self) -> StartError | None:
+        """Runs the remaining steps, and returns the error of the first one that fails."""
+        while self._setup:
+            step = self._setup[0]
+            self._print(f"Setting up {self.pods.quote([str(step)]).strip()}")
+            exit_code, lines = run_step(self.pods, step)
+            if exit_code != 0:
+                ending = f", with exit code {exit_code}" if exit_code else ""
+                return StartError(self.pods, step.service, f"failed its setup{ending}", lines[-TAIL_LINES:])
+            del self._setup[0]
+        return None
+
+    def _set_up_early(self) -> bool:
+        """Tries the setup once, because a service may need it to start. Returns whether a step succeeded."""
+        count = len(self._setup)
+        if self._may_set_up_early and self._stores & self._created <= self._ready:
+            self._may_set_up_early = False
+            if error := self._run_setup():  # It may need a service that is only slow, so it gets another try.
+                self._print(f"Before all services were ready, {error}")
+        return len(self._setup) < count
 
     def _is_settled(self, name: str) -> bool:
         """Returns whether the service has ended, or is ready and not expected to end."""
-        if name in self._ready and name in self._unmanaged - self._ended:
-            (container,) = self.translation.workloads[name]["spec"]["template"]["spec"]["containers"]
-            return "readinessProbe" in container or time.monotonic() - self._started_at[name] >= ONE_OFF_S
+        if name in self._ready and name in self._unmanaged - self.ended:
+            return self._has_probe(name) or time.monotonic() - self._started_at[name] >= ONE_OFF_S
         return name in self._ready
 
     def _create(self, name: str) -> None:
@@ -117,42 +174,103 @@ class Startup:
         secret["metadata"]["labels"] = {LOAD: "enabled"}
         self.kube.apply(secret, self.namespace)
 
-    def list_pods(self, name: str) -> list[Document]:
-        """Returns the pods of a service."""
-        selector = f"{SERVICE_LABEL}={to_label(name)}"
-        return self.kube.list_objects(self._pods_path, params={"labelSelector": selector})
+    def observe(self, silent: Collection[str] = ()) -> None:
+        """Notes which services have started, are ready or have ended. Raises StartError if one has failed.
 
-    def observe(self) -> None:
-        """Notes which services have started, are ready or have ended. Raises CliError if one cannot start."""
+        The services in `silent` should answer HTTP and do not, so their readiness proves nothing.
+        """
+        examined = {}
         for name, workload in self.translation.workloads.items():
-            pods = [] if name in self._ended else self.list_pods(name)
+            pods = [] if name in self.ended else self.pods.list_by_service(name)
             for pod in pods:
-                self._observe_pod(name, workload, pod.get("status", {}))
-            if name in self._ended or sum(map(is_pod_ready, pods)) == workload["spec"].get("replicas"):
+                self._observe_pod(name, workload, pod)
+            if name in self.ended or sum(map(is_pod_ready, pods)) == workload["spec"].get("replicas"):
                 self._ready.add(name)
                 self._started_at.setdefault(name, time.monotonic())
             else:
                 self._ready.discard(name)
+            if name not in self.ended:
+                examined[name] = [pod for pod in pods if name in silent or not is_pod_ready(pod)]
+        for name, pods in examined.items():
+            for pod in pods:
+                if failure := self._find_failure(name, pod):
+                    self._handle_failure(name, failure)
+                    return
 
-    def _observe_pod(self, name: str, workload: Document, status: Document) -> None:
-        for container in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
-            if container.get("state", {}).get("waiting", {}).get("reason") in _PERMANENT_REASONS:
-                raise self.build_error(name, "cannot get its image")
-            # While a container waits for its restart, its log is that of the run that failed.
-            if container.get("restartCount", 0) >= MAX_RESTARTS and "waiting" in container.get("state", {}):
-                raise self.build_error(name, "keeps exiting")
-        for container in status.get("containerStatuses", ()):
-            state = container.get("lastState", {}) | container.get("state", {})
-            if "running" in state:
-                self._started_at.setdefault(name, time.monotonic())
-            if state.get("terminated", {}).get("exitCode") != 0:
-                continue
-            if workload["kind"] == "Job":
-                self._ended.add(name)
-            elif may_exit(self.translation.project.services[name]):
-                self._console.print(f"{name} has ended, and stays stopped.", highlight=False)
-                self.kube.delete(f"/apis/apps/v1/namespaces/{self.namespace}/deployments/{to_label(name)}")
-                self._ended.add(name)
+    def _observe_pod(self, name: str, workload: Document, pod: Document) -> None:
+        container = get_container_status(pod)
+        state = container.get("lastState", {}) | container.get("state", {})
+        has_exited = "terminated" in state and "running" not in state
+        self.exits[name] = container.get("restartCount", 0) + has_exited
+        if "running" in state:
+            self._started_at.setdefault(name, time.monotonic())
+        if state.get("terminated", {}).get("exitCode") != 0:
+            return
+        if workload["kind"] == "Job":
+            self.ended.add(name)
+        elif may_exit(self.translation.project.services[name]):
+            self._print(f"{name} has ended, and stays stopped.{self.pods.quote(self._describe(name)[-3:])}")
+            self.kube.delete(f"/apis/apps/v1/namespaces/{self.namespace}/deployments/{to_label(name)}")
+            self.ended.add(name)
+
+    def _find_failure(self, name: str, pod: Document) -> Failure | None:
+        """Examines the containers of a pod that is not up."""
+        workloads = self.translation.workloads
+        awaited = workloads.keys() & self.translation.project.services[name].get("depends_on", ())
+        if name not in self._stores:
+            awaited |= self._stores
+        unprobed = any(workloads[other]["kind"] != "Job" and not self._has_probe(other) for other in awaited)
+        unready = self._created - self._ready - {name}
+        if name not in self._stores and workloads[name]["kind"] != "Job":
+            awaited |= {other for other in unready if workloads[other]["kind"] == "Job"}
+        circumstances = Circumstances(
+            # One that keeps exiting too may be waiting for this one, so it is no excuse for ever.
+            is_waiting=any(self.exits.get(other, 0) < 2 for other in awaited & unready),
+            may_be_waiting=unprobed or bool(unready),
+            awaits_setup=bool(self._setup) and self._may_set_up_early,
+        )
+        status = pod.get("status", {})
+        unfinished = [init for init in status.get("initContainerStatuses", ()) if not init.get("ready")]
+        for container in (*unfinished, *status.get("containerStatuses", ())):
+            key = (pod["metadata"]["uid"], container["name"])
+            detector = self._detectors.setdefault(key, FailureDetector(self.pods, name))
+            if failure := detector.examine(pod, container, circumstances):
+                return failure
+            if detector.stuck_since:
+                self._stuck.add(name)
+        return None
+
+    def _handle_failure(self, name: str, failure: Failure) -> None:
+        """Raises StartError, unless the setup or a first restart may help."""
+        if name not in self._stores and self._set_up_early():
+            # New pods count their exits anew, and do not wait out a back-off.
+            for other in sorted(self._created - self._ready | {name}):
+                self._restart(other)
+        elif failure.may_be_early and name not in self._restarted:
+            self._restarted.add(name)
+            self._restart(name)
+        else:
+            raise StartError(self.pods, name, failure.problem, failure.log[-TAIL_LINES:])
+
+    def _restart(self, name: str) -> None:
+        """Replaces the pods of a service."""
+        self._print(f"Starting {name} again")
+        self._ready.discard(name)
+        if self.translation.workloads[name]["kind"] == "Job":
+            path = f"/apis/batch/v1/namespaces/{self.namespace}/jobs/{to_label(name)}"
+            self.kube.delete(path, wait_s=START_TIMEOUT_S)
+        for pod in self.pods.list_by_service(name):
+            self.kube.delete(f"{self.pods.path}/{pod['metadata']['name']}", wait_s=START_TIMEOUT_S)
+        self._create(name)
+
+    def has_crashed(self, name: str) -> bool:
+        """Returns whether the service has exited, or its log has shown a failure while it was running."""
+        return bool(self.exits.get(name)) or name in self._restarted | self._stuck
+
+    def _has_probe(self, name: str) -> bool:
+        return (
+            "readinessProbe" in self.translation.workloads[name]["spec"]["template"]["spec"]["containers"][0]
+        )
 
     def _can_start(self, name: str) -> bool:
         services = self.translation.project.services
@@ -162,23 +280,18 @@ class Startup:
                 return False
         return True
 
-    def build_error(self, name: str, problem: str) -> CliError:
-        """Returns an error with the last warning and log lines of the service, without secrets."""
-        lines: list[str] = []
-        for pod in self.list_pods(name)[:1]:
-            with suppress(ApiError):  # A container that has not started has no log.
-                selector = {"fieldSelector": f"involvedObject.name={pod['metadata']['name']},type=Warning"}
-                events = self.kube.list_objects(
-                    f"/api/v1/namespaces/{self.namespace}/events", params=selector
-                )
-                lines += [event.get("message", "") for event in events[-3:]]
-                path = f"{self._pods_path}/{pod['metadata']['name']}/log"
-                lines += self.kube.request("GET", path, params={"tailLines": 15}).text.splitlines()
-        masker = Masker(self.translation.secret_finder.values)
-        details = "".join(f"\n  {masker.mask(line)[:500]}" for line in lines)
-        return CliError(
-            f"{name} {problem}. --keep lets you look inside, and --without leaves it out.{details}"
-        )
+    def build_error(self, name: str, problem: str) -> StartError:
+        """Returns an error with the last warnings and log lines of the service."""
+        return StartError(self.pods, name, problem, self._describe(name))
+
+    def _describe(self, name: str) -> list[str]:
+        """Returns the last warnings and log lines of the service."""
+        for pod in self.pods.list_by_service(name):
+            return self.pods.list_warnings(pod) + self.pods.read_log(pod, to_label(name))[-TAIL_LINES:]
+        return []
+
+    def _print(self, text: str) -> None:
+        self.console.print(text, markup=False, highlight=False, soft_wrap=True)
 
 
 def _build_revision_labels(name: str) -> dict[str, str]:

@@ -4,7 +4,7 @@ import contextlib
 import os
 import random
 import time
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
@@ -109,6 +109,12 @@ class FindCommand:
     """The secret values in a copy's settings."""
     repeat_options: Sequence[str] = ()
     """Further options for the `faultlab run` that repeats a reproducer."""
+    setup: Sequence[str] = ()
+    """The commands that have prepared the copy, without secrets."""
+    explain_server_errors: Callable[[Mapping[str, int]], list[str]] = lambda _errors: []
+    """Returns sentences on the requests of the trial that got a 5xx, given their statuses by name."""
+    check_services: Callable[[], None] = lambda: None
+    """Called before the first fault. Raises CliError if the search would be pointless."""
 
     def execute(self) -> int:
         """Prints the plan and searches. Returns the exit code, and raises CliError for invalid input."""
@@ -177,7 +183,9 @@ class FindCommand:
 
     def _describe_continuation(self, subject: Subject, earlier: Results) -> str:
         """Says what a real call would do with the earlier search."""
-        if obstacle := find_obstacle(earlier, compute_fingerprints(subject, self._list_load_options())):
+        if obstacle := find_obstacle(
+            earlier, compute_fingerprints(subject, self._list_load_options(), self.setup)
+        ):
             return f"{self.continued} would not be continued, because {obstacle}."
         decided = sum(cell.is_decided for cell in earlier.singles)
         return f"{self.continued} would be continued. It has decided {decided} of its faults."
@@ -290,7 +298,7 @@ class FindCommand:
         seed = random.randrange(2**31) if self.seed is None else self.seed
         results = Results(name, seed, budget_s, notes=list(subject.source.notes))
         results.requires_complete = self.requires_complete
-        results.fingerprints = compute_fingerprints(subject, self._list_load_options())
+        results.fingerprints = compute_fingerprints(subject, self._list_load_options(), self.setup)
         obstacle = find_obstacle(earlier, results.fingerprints) if earlier else None
         continued = None if obstacle else self.continued
         out = None if self.out == self.continued else self.out
@@ -360,7 +368,7 @@ class FindCommand:
             try:
                 runner.claim(results.name)
                 show_progress("Try the load without faults")
-                if generator and (file := generator.generate(folder, self._print)):
+                if generator and (file := self._generate_load(generator, folder)):
                     # A word from the document may be the name of a local file, which must not be sent along.
                     request = replace(request, locustfile=file, exclude=("*",))
                     supplied = stack.enter_context(
@@ -377,6 +385,7 @@ class FindCommand:
                     allows_data_loss=self.allows_data_loss,
                     chooses_users=self._chooses_users(subject),
                     reduce_load=reduce_load,
+                    check_services=self.check_services,
                 ).run()
             except KeyboardInterrupt as interrupt:
                 results.stop(str(interrupt) or "it was interrupted")
@@ -403,6 +412,23 @@ class FindCommand:
         if is_interrupted and not results.findings:
             raise KeyboardInterrupt
         return results.exit_code
+
+    def _generate_load(self, generator: LoadGenerator, folder: Path) -> Path | None:
+        """Returns the generated Locust file, if any, and explains the trial's server errors in any case."""
+        try:
+            file = generator.generate(folder, self._print)
+        except CliError:
+            self._review_trial(generator)
+            raise
+        self._review_trial(generator)
+        return file
+
+    def _review_trial(self, generator: LoadGenerator) -> None:
+        self.check_services()
+        if generator.server_errors:
+            for note in self.explain_server_errors(generator.server_errors):
+                self._print(note)
+                generator.notes.append(note)
 
     def _list_run_options(self, subject: Subject, request: RunRequest) -> list[str]:
         """Returns the options with which `faultlab run` repeats a reproducer."""

@@ -18,10 +18,13 @@ from faultlab_operator.common.masking import mask_manifest
 MAX_RESULTS_BYTES: Final = 32 * 2**20
 
 
-def compute_fingerprints(subject: Subject, generated_load: Sequence[str] = ()) -> dict[str, str]:
+def compute_fingerprints(
+    subject: Subject, generated_load: Sequence[str] = (), setup: Sequence[str] = ()
+) -> dict[str, str]:
     """Returns digests of the images, the load and the rest of the Scenario. No secret goes into them.
 
     A load that is yet to be generated is identified by `generated_load`, the options that shape it.
+    `setup` has the commands that prepare a copy.
     """
     images: dict[str, set[str]] = {}
     for member in subject.build_data_rule().members:
@@ -43,6 +46,8 @@ def compute_fingerprints(subject: Subject, generated_load: Sequence[str] = ()) -
         namespace, load["system"] = "", None
         spec["systems"] = [system["spec"] for system in spec["systems"]]
     parts = {"images": images, "load": load, "scenario": [namespace, spec]}
+    if setup:  # Without one, the digests are those of earlier versions.
+        parts["setup"] = list(setup)
     return {
         name: hashlib.sha256(msgspec.json.encode(part, order="deterministic")).hexdigest()[:16]
         for name, part in parts.items()
@@ -70,7 +75,8 @@ def find_obstacle(earlier: Results, fingerprints: dict[str, str]) -> str | None:
     """Returns why an earlier search cannot be continued on this subject, or None if it can."""
     if earlier.fingerprints is None:
         return "it is from version 0.4.0"
-    changed = [f"the {part}" for part in fingerprints if earlier.fingerprints.get(part) != fingerprints[part]]
+    parts = fingerprints | earlier.fingerprints
+    changed = [f"the {part}" for part in parts if earlier.fingerprints.get(part) != fingerprints.get(part)]
     return f"{join_names(changed)} changed" if changed else None
 
 

@@ -49,11 +49,16 @@ class Search:
         *,
         allows_data_loss: bool = False,
         chooses_users: bool = False,
+        check_services: Callable[[], None] = lambda: None,
         reduce_load: Callable[[Collection[str]], Subject | None] = lambda _: None,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`reduce_load` returns the subject with a load that lacks some endpoints, or None if it cannot."""
+        """`reduce_load` returns the subject with a load that lacks some endpoints, or None if it cannot.
+
+        `check_services` is called after the run without faults, and may raise CliError.
+        """
         self._reduce_load = reduce_load
+        self._check_services = check_services
         self._subject, self._results, self._allows_data_loss = subject, results, allows_data_loss
         self._builder = TrialBuilder(subject)
         self._session = Session(
@@ -96,6 +101,7 @@ class Search:
         if control.verdict == "Inconclusive" and doubts.NOT_STARTED.name not in control.doubts:
             control = self._run_control(trial)
         self._session.control = control
+        self._check_services()
         if control.verdict == "Pass":
             return control
         # Requests that always fail are more often a mistake in the load than a finding. So is a derived

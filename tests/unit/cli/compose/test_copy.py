@@ -1,6 +1,7 @@
 """The life of a Compose file's copy, with stand-ins for Compose, the cluster and the search."""
 
 import json
+import shlex
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -15,7 +16,8 @@ from typer.testing import CliRunner
 
 from faultlab_cli.cluster import kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
-from faultlab_cli.compose import egress, front, project, startup
+from faultlab_cli.compose import egress, failures, front, project, setup, startup
+from faultlab_cli.compose.pods import Outcome, Pods
 from faultlab_cli.find.command import FindCommand
 from faultlab_cli.main import app
 from faultlab_cli.runs.secrets import with_copy_secret
@@ -39,11 +41,17 @@ class Cluster(kube.Kube):
         )
         self.namespaces = {"compose-shop"}
         self.kinds: dict[str, str] = {}
+        self.specs: dict[str, dict] = {}
         self.events: list[str] = []
         self.secrets: dict[str, dict] = {}
         self.searches: list[FindCommand] = []
         self.policies: list[tuple[dict, list[str]]] = []
         """Each policy with the workloads that were created before it."""
+        self.logs: dict[str, str] = {}
+        self.restarts: dict[str, int] = {}
+        """The services that exit, each with its restarts so far. It gets one more at each look."""
+        self.delays: dict[str, int] = {}
+        """The services that are slow, each with the number of looks until it is ready."""
         self.reports: Callable[[], Iterable[EgressReport]] = report_nothing
 
     @contextmanager
@@ -58,6 +66,7 @@ class Cluster(kube.Kube):
             self.secrets[document["metadata"]["name"]] = document
         if document["kind"] in ("Deployment", "Job", "Pod"):
             name = document["metadata"]["name"].removesuffix("-first-0")
+            self.specs[name] = document["spec"]
             self.kinds[name] = document["kind"]
             self.events.append(f"create {name}")
 
@@ -68,24 +77,38 @@ class Cluster(kube.Kube):
             return [{"spec": {"containers": [{"image": "lab"}]}}]
         if name not in self.kinds:
             return []
-        is_ready = f"run {name}" in self.events and name != "broken"
+        self.delays[name] = self.delays.get(name, 1) - 1
+        is_ready = self.delays[name] < 0 and name not in self.restarts
         self.events.append(f"ready {name}" if is_ready else f"run {name}")
-        ends = self.kinds[name] == "Job" or name == "fixtures"
-        state = {"terminated": {"exitCode": 0}} if is_ready and ends else {"running": {}}
-        if name == "broken":
-            state = {"waiting": {"reason": "CrashLoopBackOff"}}
+        container = {"name": name, "state": {"running": {}}, "restartCount": 0}
+        if is_ready and (self.kinds[name] == "Job" or name == "fixtures"):
+            container["state"] = {"terminated": {"exitCode": 0}}
+        if name in self.restarts:
+            self.restarts[name] += 1
+            container["restartCount"] = self.restarts[name]
+            container["state"] = {"waiting": {"reason": "CrashLoopBackOff"}}
+            container["lastState"] = {"terminated": {"exitCode": 1}}
         status = {
             "conditions": [{"type": "Ready", "status": str(is_ready)}],
-            "containerStatuses": [{"state": state, "restartCount": 9 if name == "broken" else 0}],
+            "containerStatuses": [container],
         }
-        return [{"metadata": {"name": name}, "status": status}]
+        return [{"metadata": {"name": name, "uid": name}, "status": status}]
+
+    def run_script(self, pod: dict, script: str, _timeout_s: float) -> Outcome:
+        """Knows `migrate`, after which no service exits, and `fail`. Any other script prints a migration."""
+        self.events.append(f"{script} in {pod['metadata']['name']}")
+        if script == "migrate":
+            self.restarts.clear()
+        return Outcome(3, ["two heads"]) if script == "fail" else Outcome(0, ["alembic upgrade head"])
 
     def answer(self, request: httpx.Request) -> httpx.Response:
         name = request.url.path.rpartition("/")[2]
         if request.url.path.startswith("/apis/apps"):
             return httpx.Response(200, json={"status": {"replicas": 1}})
         if name == "log":
-            return httpx.Response(200, text="cannot use canary123")
+            return httpx.Response(200, text=self.logs.get(request.url.params["container"], ""))
+        if request.method == "DELETE" and "/pods/" in request.url.path:
+            self.events.append(f"delete {name}")
         if request.method == "POST":
             name = json.loads(request.content)["metadata"]["name"]
             if name in self.namespaces:
@@ -110,14 +133,19 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.setattr(project, "_find_compose", lambda _: ["sh", "-c", "cat compose.yaml"])
     monkeypatch.setattr(front, "_answers_http", lambda _startup, _name, port: port != 22)
     monkeypatch.setattr(front, "POLL_INTERVAL_S", 0)
+    monkeypatch.setattr(front, "OTHER_ANSWERS_TIMEOUT_S", 0)
     monkeypatch.setattr(startup, "POLL_INTERVAL_S", 0)
+    monkeypatch.setattr(setup, "EXIT_DELAY_S", 0)
+    monkeypatch.setattr(failures, "LOG_INTERVAL_S", 0)
+    monkeypatch.setattr(failures, "STUCK_S", 0)
+    monkeypatch.setattr(Pods, "run_script", cluster.run_script)
     return cluster
 
 
 def find(options: str = "", **services: dict) -> str:
     """Returns the command's error, or else its output."""
     Path("compose.yaml").write_text(json.dumps({"name": "shop", "services": services}))
-    result = CliRunner().invoke(app, ["find", "compose.yaml", "--context", "other", *options.split()])
+    result = CliRunner().invoke(app, ["find", "compose.yaml", "--context", "other", *shlex.split(options)])
     return str(result.exception or result.output)
 
 
@@ -171,6 +199,9 @@ def test_a_service_that_may_end_gets_a_deployment_only_if_it_keeps_running(clust
         ("--budget 1s", {}, "--budget"),
         ("--protect wbe", {}, "expected a service"),
         ("--openapi missing.yaml", {}, "an existing file"),
+        ("--setup 'wbe: migrate'", {}, "SERVICE: COMMAND"),
+        ("--setup web", {}, "SERVICE: COMMAND"),
+        ("--setup 'web: seed __MASKED__'", {}, "by the secret"),
         ("--service nobody", {}, "--service NAME:PORT"),
         ("", {"environment": {"SMTP_HOST": "mail.invalid"}}, "SMTP_HOST of web"),
         ("", {"build": {"context": "."}}, "never pushes"),
@@ -188,8 +219,128 @@ def test_several_http_services_need_a_choice(cluster: Cluster) -> None:
 
 
 def test_a_failed_start_shows_the_masked_log_and_leaves_nothing(cluster: Cluster) -> None:
-    assert "cannot use __MASKED__" in find(broken=WEB | {"environment": {"DB_PASSWORD": "canary123"}})
+    cluster.restarts["web"] = 0
+    cluster.logs["web"] = "cannot use canary123\x07"
+    error = find(web=WEB | {"environment": {"DB_PASSWORD": "canary123"}})
+    assert "cannot use __MASKED__\\x07" in error
+    assert "--without" not in error
     assert cluster.namespaces == {"compose-shop"}
+
+
+@pytest.mark.parametrize(
+    ("log", "restarts"),
+    [("sh: 1: uv: not found", 1), ("KeyError: 'MODE'", 3), ("sh: tput: not found\nConnection refused", 4)],
+)
+def test_the_plainer_the_cause_the_sooner_a_start_fails(cluster: Cluster, log: str, restarts: int) -> None:
+    cluster.restarts["web"] = 0
+    cluster.logs["web"] = log
+    assert "web keeps exiting" in find(web=WEB)
+    assert cluster.restarts["web"] == restarts
+
+
+def test_exits_do_not_count_while_a_store_is_starting(cluster: Cluster) -> None:
+    cluster.restarts["web"] = 0
+    cluster.delays["db"] = 20
+    assert "web keeps exiting" in find(web=WEB, db={"image": "postgres"})
+    assert cluster.restarts["web"] == 21
+
+
+RELOADER = 'INFO: Started reloader process\nTraceback (most recent call last):\n  File "app.py", line 1\n'
+
+
+@pytest.mark.parametrize(
+    ("log", "problem", "restarts"),
+    [
+        ("entrypoint.sh: 7: nc: not found\n" * 5, "keeps repeating", 0),
+        (RELOADER + "ModuleNotFoundError: No module named 'jar'", "has crashed", 0),
+        (RELOADER + "ConnectionRefusedError", "has crashed", 1),
+        (RELOADER + "ConnectionRefusedError\nRetrying in 30 s", None, 0),
+        ("entrypoint.sh: 2: tput: not found", None, 0),
+        ("Waiting for the database\n" * 50, None, 0),
+    ],
+)
+def test_a_running_service_fails_only_if_its_log_says_so(cluster, log, problem, restarts) -> None:
+    cluster.delays["web"] = 20
+    cluster.logs["web"] = log
+    output = find(web=WEB)
+    assert f"web {problem}" in output if problem else cluster.searches
+    assert cluster.events.count("delete web") == restarts
+
+
+def test_a_candidate_that_has_crashed_is_not_passed_over(cluster: Cluster, monkeypatch) -> None:
+    def answer(_startup: object, name: str, _port: int) -> bool:
+        cluster.restarts.setdefault("shop", 0)  # It was ready until now.
+        return name == "gauge"
+
+    monkeypatch.setattr(front, "_answers_http", answer)
+    monkeypatch.setattr(front, "OTHER_ANSWERS_TIMEOUT_S", 0.2)
+    assert "shop keeps exiting" in find(shop=WEB, gauge=WEB)
+    assert cluster.searches == []
+
+
+def test_a_candidate_that_crashes_before_the_first_fault_stops_the_search(cluster, monkeypatch) -> None:
+    def search(command: FindCommand) -> None:
+        command.check_services()
+        cluster.restarts["shop"] = 0
+        command.check_services()
+
+    monkeypatch.setattr(FindCommand, "execute", search)
+    assert "shop keeps exiting" in find(shop=WEB | {"ports": [{"target": 22}]}, gauge=WEB)
+
+
+def test_the_setup_runs_in_order_once_all_are_ready_and_is_repeated_without_secrets(cluster: Cluster) -> None:
+    cluster.delays["db"] = 5
+    database = {"image": "postgres", "restart": "always", "environment": {"POSTGRES_PASSWORD": "canary123"}}
+    output = find("--setup 'web: migrate' --setup 'db:seed canary123'", web=WEB, db=database)
+    events = [
+        event for event in dict.fromkeys(cluster.events) if event.startswith(("ready db", "mig", "seed"))
+    ]
+    assert events == ["ready db", "migrate in web", "seed canary123 in db"]
+    assert cluster.searches[0].repeat_options[2:] == [
+        "--setup",
+        "web: migrate",
+        "--setup",
+        "db: seed __MASKED__",
+    ]
+    assert "canary123" not in output
+
+
+def test_a_failed_setup_stops_with_its_output(cluster: Cluster) -> None:
+    assert "exit code 3:\n  two heads" in find("--setup 'web: fail' --setup 'web: migrate'", web=WEB)
+    assert (cluster.searches, "migrate in web" in cluster.events) == ([], False)
+
+
+def test_a_service_that_exits_for_lack_of_tables_is_set_up_in_a_spare_pod(cluster: Cluster) -> None:
+    cluster.restarts["web"] = 0
+    cluster.logs["web"] = 'relation "jars" does not exist'
+    assert "--setup 'web: alembic upgrade head'" in find(web=WEB)
+    find("--setup 'web: migrate'", web=WEB)
+    (spare,) = (name for name in cluster.kinds if name != "web")
+    assert cluster.events.index(f"migrate in {spare}") < cluster.events.index("delete web")
+    assert cluster.events.count(f"delete {spare}") == 2
+    assert len(cluster.searches) == 1
+
+
+def test_a_server_error_is_explained_by_the_service_that_logged_it(cluster: Cluster, monkeypatch) -> None:
+    notes = []
+    cluster.logs["api"] = 'Error: relation "canary123" does not exist\nERROR: status 500\nGET /ping 200'
+    monkeypatch.setattr(
+        FindCommand,
+        "execute",
+        lambda command: notes.extend(command.explain_server_errors({"GET /jars": 500})),
+    )
+    find(web=WEB, api={"image": "api", "restart": "always", "environment": {"DB_PASSWORD": "canary123"}})
+    assert 'api logged: Error: relation "__MASKED__" does not exist' in notes[0]
+    assert "--setup 'api: alembic upgrade head'" in notes[1]
+
+
+def test_a_file_that_was_not_copied_is_named_with_its_remedy(cluster: Cluster) -> None:
+    Path(".env").write_text("COLOUR=green")
+    cluster.restarts["web"] = 0
+    cluster.logs["web"] = "sh: 1: .: cannot open /app/.env: No such file"
+    error = find(web=WEB | {"volumes": [{"type": "bind", "source": str(Path.cwd()), "target": "/app"}]})
+    assert ".env was not copied" in error
+    assert "target: /app/.env" in error
 
 
 def test_a_run_gets_the_values_that_it_must_mask(cluster: Cluster) -> None:

@@ -12,7 +12,7 @@ from rich.console import Console
 from faultlab.runtime import docker_dns
 from faultlab_cli.compose import images
 from faultlab_cli.compose.helpers import TOOL_PREFIX
-from faultlab_cli.compose.project import Project, select_services
+from faultlab_cli.compose.project import Project, find_host_access, select_services
 from faultlab_cli.compose.translation import Translation
 from faultlab_cli.errors import CliError
 
@@ -210,5 +210,7 @@ def test_a_base_image_is_built_first(provide) -> None:
 def test_a_base_that_does_not_run_is_confined_to_the_project_too(tmp_path: Path) -> None:
     api = {"build": {"context": str(tmp_path), "additional_contexts": {"base": "service:base"}}}
     services = {"api": api, "base": {"build": {"context": "/opt"}, "scale": 0}}
+    project = Project({"name": "shop", "services": services}, tmp_path, "")
+    select_services(project, ())
     with pytest.raises(CliError, match=r"outside the project \(/opt"):
-        select_services(Project({"name": "shop", "services": services}, tmp_path, ""), ())
+        find_host_access(project).check()

@@ -47,6 +47,13 @@ OUTSIDE = {
     "the home folder": {"compose.yaml": WEB % "env_file: [~/other.env]"},
     "label_file": {"compose.yaml": WEB % "label_file: [../other.env]"},
     "a variable": {"compose.yaml": WEB % "env_file: '${UNSET:-$UP}/other.env'", ".env": "UP=.. # up"},
+    "the folder's name": {
+        "compose.yaml": WEB % "env_file: '${COMPOSE_PROJECT_NAME}.env'",
+        "project.env": Path("../other.env"),
+    },
+    "the project's name": {
+        "compose.yaml": "name: ${UNSET:-Other}\n" + WEB % "env_file: '../${COMPOSE_PROJECT_NAME}.env'"
+    },
     "a merge key": {"compose.yaml": "x-a: &a {env_file: ../other.env}\n" + WEB % "<<: *a"},
     "a second document": {"compose.yaml": "name: a\n---\n" + WEB % "env_file: !override [../other.env]"},
     ".env": {".env": Path("../other.env")},
@@ -72,6 +79,26 @@ OUTSIDE = {
 def test_a_file_outside_the_project_is_refused(case: str) -> None:
     with pytest.raises(CliError, match="outside the project"):
         read(OUTSIDE[case])
+
+
+@pytest.mark.parametrize("option", ["env_file: other.env", "project_directory: .", "project_directory: gone"])
+def test_a_nested_include_that_compose_may_resolve_elsewhere_is_refused(option: str) -> None:
+    files = {"a/one.yaml": "include: [../two.yaml]", "two.yaml": f"include: [{{path: b.yaml, {option}}}]"}
+    with pytest.raises(CliError, match=option.partition(":")[0]):
+        read(files | {"compose.yaml": "include: [a/one.yaml]", "b.yaml": "", "other.env": ""})
+
+
+@pytest.mark.parametrize(
+    ("names", "merged"),
+    [
+        (["docker-compose.override.yml"], "docker-compose.override.yml"),
+        (["docker-compose.override.yml", "compose.override.yaml"], "compose.override.yaml"),
+        (["docker-compose.override.yml", "docker-compose.yml"], None),
+    ],
+)
+def test_the_default_override_may_have_the_other_name(names: list[str], merged: str | None) -> None:
+    text = read({name: f"# {name}!" for name in names}).text
+    assert [name for name in names if f"# {name}!" in text] == [merged] * bool(merged)
 
 
 def test_a_service_with_an_outside_env_file_can_be_left_out() -> None:

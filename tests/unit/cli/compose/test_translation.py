@@ -12,7 +12,7 @@ import pytest
 
 from faultlab_cli.compose import files
 from faultlab_cli.compose.names import rename_hosts
-from faultlab_cli.compose.project import Project, select_services
+from faultlab_cli.compose.project import Project, find_host_access, select_services
 from faultlab_cli.compose.translation import Translation
 from faultlab_cli.errors import CliError
 
@@ -20,6 +20,7 @@ from faultlab_cli.errors import CliError
 def translate(root: Path, text: str | None = None, without: tuple = (), **services: dict) -> Translation:
     project = Project({"name": "shop", "services": services}, root, text or json.dumps(services))
     select_services(project, without)
+    find_host_access(project).check()
     return Translation(project)
 
 
@@ -103,7 +104,7 @@ def test_a_name_is_replaced_only_where_it_is_a_host(setting: str, text: str, exp
 )
 def test_access_to_the_host_is_refused_by_name(tmp_path: Path, service: dict) -> None:
     web = bind("/etc/localtime") | {"depends_on": {"agent": {"condition": "service_started"}}}
-    with pytest.raises(CliError, match=r"Add --without agent$"):
+    with pytest.raises(CliError, match=r"agent needs"):
         translate(tmp_path, web=web, agent=service)
     assert "volumes" not in get_pod(translate(tmp_path, without=("agent",), web=web, agent=service))
 

@@ -1,0 +1,116 @@
+"""Decides when a starting service has failed, and is not merely slow or waiting for its database."""
+
+import re
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from faultlab_cli.compose import symptoms
+from faultlab_cli.compose.pods import Pods
+from faultlab_cli.errors import CliError
+from faultlab_cli.manifest_files import Document
+
+MAX_RESTARTS: Final = 3
+"""Kubernetes' back-off spreads these over 30 s, and one more over 70 s."""
+STUCK_S: Final = 10
+"""How long the log of a running container must show a failure."""
+LOG_INTERVAL_S: Final = 2
+_PERMANENT_REASONS: Final = ("ImagePullBackOff", "InvalidImageName")
+
+
+class StartError(CliError):
+    """A service does not start. `log` has the lines that the message quotes, with their secrets."""
+
+    def __init__(self, pods: Pods, service: str, problem: str, log: Sequence[str]) -> None:
+        super().__init__(f"{service} {problem}{':' if log else '.'}{pods.quote(list(log))}")
+        self.service = service
+        self.log = log
+
+
+@dataclass(frozen=True)
+class Failure:
+    """Why a service is not expected to start."""
+
+    problem: str
+    log: Sequence[str]
+    may_be_early: bool = False
+    """Whether a restart may help, because a reloader has kept it from trying again."""
+
+
+@dataclass(frozen=True)
+class Circumstances:
+    """What else may explain why a service is not up."""
+
+    is_waiting: bool
+    """Whether a store, a one-off service or a dependency is not ready, so that no exit counts."""
+    may_be_waiting: bool
+    """Whether another service is not ready, or has no probe that would tell."""
+    awaits_setup: bool
+
+
+class FailureDetector:
+    """Follows one container of a pod."""
+
+    def __init__(self, pods: Pods, service: str) -> None:
+        self._pods = pods
+        self._service = pods.translation.project.services[service]
+        self._excused_restarts = -1
+        self._next_reading = 0.0
+        self.stuck_since: float | None = None
+
+    def examine(self, pod: Document, status: Document, circumstances: Circumstances) -> Failure | None:
+        """Returns the failure of a container that is not up, or None while it may still start."""
+        state = status.get("state", {})
+        restarts = status.get("restartCount", 0)
+        if state.get("waiting", {}).get("reason") in _PERMANENT_REASONS:
+            return Failure("cannot get its image", self._pods.list_warnings(pod))
+        if circumstances.is_waiting:
+            self._excused_restarts = restarts
+            return None
+        if time.monotonic() < self._next_reading:
+            return None
+        self._next_reading = time.monotonic() + LOG_INTERVAL_S
+        # While a container waits for its restart, its log is that of the run that failed.
+        log = self._pods.read_log(pod, status["name"])
+        failure = self._examine_running(pod, log) if "running" in state else None
+        if failure:
+            self.stuck_since = self.stuck_since or time.monotonic()
+            return failure if time.monotonic() - self.stuck_since >= STUCK_S else None
+        self.stuck_since = None
+        if "running" in state or restarts <= self._excused_restarts:
+            return None
+        log += status.get("lastState", {}).get("terminated", {}).get("message", "").splitlines()
+        if restarts >= _choose_max_restarts(log, circumstances):
+            reason = status.get("lastState", {}).get("terminated", {}).get("reason")
+            return Failure("keeps running out of memory" if reason == "OOMKilled" else "keeps exiting", log)
+        return None
+
+    def _examine_running(self, pod: Document, log: list[str]) -> Failure | None:
+        if symptoms.is_looping(log):
+            return Failure("keeps repeating a step that fails", log)
+        if symptoms.has_crashed(log):
+            return Failure("has crashed, and only its reloader runs", log, not symptoms.lacks_code(log))
+        check = self._service.get("healthcheck", {})
+        # A check such as `curl … || wget …` may pass without its first program. On a cluster, a service may
+        # be installing that program.
+        if (
+            check
+            and self._pods.is_embedded
+            and not re.search(r"\|\|(?! *exit)", " ".join(check.get("test") or ()))
+        ):
+            warnings = self._pods.list_warnings(pod)[-1:]
+            if symptoms.has_symptom(warnings, symptoms.MISSING_PROGRAM):
+                return Failure("lacks the program of its health check", warnings)
+        return None
+
+
+def _choose_max_restarts(log: Sequence[str], circumstances: Circumstances) -> int:
+    """Returns after how many restarts a container that has ended with this log has failed."""
+    if symptoms.lacks_code(log):
+        return 1
+    if circumstances.awaits_setup and symptoms.has_symptom(log, symptoms.MISSING_TABLE):
+        return 1
+    if circumstances.may_be_waiting or symptoms.lacks_connection(log):
+        return MAX_RESTARTS + 1
+    return MAX_RESTARTS

@@ -1,0 +1,88 @@
+"""Words one message on everything that keeps a project's services from running in a copy. Pure."""
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+
+from faultlab_cli.compose.stores import identify_server
+from faultlab_cli.discovery import vocabulary
+from faultlab_cli.errors import CliError
+from faultlab_cli.manifest_files import Document
+
+
+@dataclass
+class Obstacles:
+    """What a project must do without, or do otherwise."""
+
+    services: Mapping[str, Document]
+    host_access: dict[str, list[str]] = field(default_factory=dict)
+    """What each service needs from the host."""
+    images: dict[str, str] = field(default_factory=dict)
+    """Why the embedded world cannot run each service's image."""
+    plain_images: dict[str, str] = field(default_factory=dict)
+    """For some of those services, the image of the same store that it can run."""
+    others: list[str] = field(default_factory=list)
+    """Further problems, each with its remedy."""
+
+    @contextmanager
+    def collect(self) -> Iterator[None]:
+        """Adds a CliError of the block to `others`."""
+        try:
+            yield
+        except CliError as error:
+            self.others.append(str(error))
+
+    def check(self, kind_advice: str = "") -> None:
+        """Raises CliError if there is an obstacle. `kind_advice` says how to use kind."""
+        lines = []
+        if self.host_access:
+            lines.append("A copy gets no access to the host:")
+            lines += [f"  {name} needs {', '.join(needs)}" for name, needs in self.host_access.items()]
+            lines.append(
+                "Change that in a file for --override. There, `KEY: !reset null` removes a setting, and "
+                "`volumes: [PATH]` replaces the mount at that path of the container by an empty volume."
+            )
+        if self.images:
+            lines.append("The embedded world cannot run these images:")
+            lines += [f"  {name}: {problem}" for name, problem in self.images.items()]
+            lines.append(kind_advice)
+        for name, image in self.plain_images.items():
+            build = ", build: !reset null" if "build" in self.services[name] else ""
+            lines.append(
+                f"If a plain {image} will do, add --override FILE with "
+                f"`services: {{{name}: {{image: {image}{build}}}}}`"
+            )
+        blocked = {*self.host_access, *self.images}
+        spare = [name for name in self.services if name in blocked and name not in self.plain_images]
+        if options := [f"--without {name}" for name in spare if is_dispensable(self.services, name, blocked)]:
+            lines.append(f"To leave out what the application can do without, add {' '.join(options)}")
+        if not lines and len(self.others) == 1:
+            raise CliError(self.others[0])
+        lines += [problem[0].upper() + problem[1:] for problem in self.others]
+        if lines:
+            raise CliError("\n".join(["the copy cannot start.", *lines]))
+
+
+def list_applications(services: Mapping[str, Document]) -> list[str]:
+    """Returns the services that are neither stores nor tools such as Adminer."""
+    return [
+        name for name, service in services.items() if not (identify_server(service) or is_tool(name, service))
+    ]
+
+
+def is_tool(name: str, service: Document) -> bool:
+    """Returns whether the service is for monitoring or administration."""
+    return vocabulary.matches_name(vocabulary.TOOL, {**service, "name": name})
+
+
+def is_dispensable(services: Mapping[str, Document], name: str, blocked: Collection[str] = ()) -> bool:
+    """Returns whether there is still an application to test without this service and the `blocked` ones."""
+    service = services[name]
+    if identify_server(service):
+        return False
+    others = [services[other] for other in list_applications(services) if other not in {name, *blocked}]
+    if "build" in service:  # The project's own code is not given up for a ready-made image, or for a worker.
+        return any("build" in other and "ports" in other for other in others)
+    if is_tool(name, service):
+        return True
+    return any("build" in other or ("ports" in other and "ports" not in service) for other in others)
