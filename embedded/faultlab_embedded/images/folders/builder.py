@@ -171,7 +171,7 @@ def _build_install_key(install: Install) -> list[object]:
         install.variables,
         *install.uninstalls,
     ]
-    return [*key, install.export, install.directory] if install.export or install.is_editable else key
+    return [*key, install.export, install.directory] if install.replaces_tool else key
 
 
 def _fetch_export_tool(built: BuiltImage, install: Install, progress: Progress) -> Install:

@@ -109,18 +109,26 @@ def add_project_install(
     command = _InstallCommand(shell, partial(find_matching, shell.files), [])
     settings, command.index_hints = shell.read_index_options(for_uv=True)
     index_hints.record_project_indexes(shell, shell.files, [directory])
+    main = [value for option, value in settings if option == MAIN][-1:]  # The last one replaces the others.
+    if shell.stage.required_indexes and any(option == EXTRA for option, _ in settings):
+        command.index_hints.append(
+            "an extra index, which pip would also ask for the project's private packages"
+        )
     if lock_name:
         only_index = indexes.find_only_index(lock_name, shell.read(shell.resolve_path(lock_name)) or "")
-        if indexes.is_remote(only_index) and not indexes.PYPI.match(only_index):
-            settings.insert(0, (MAIN, only_index))
+        is_private = indexes.is_remote(only_index) and not indexes.PYPI.match(only_index)
+        # A setting for the same index may have its login.
+        if is_private and not indexes.is_among(indexes.normalize_address(only_index), main):
+            main = [only_index]
         command.options.append(("--no-deps", ""))
     elif _has_uv_sources(shell.read(shell.resolve_path("pyproject.toml")) or ""):
         command.index_hints.append("[tool.uv.sources] in pyproject.toml, which pip does not read")
-    command.read(settings)
+    command.read([*((MAIN, url) for url in main), *(pair for pair in settings if pair[0] != MAIN)])
     command.adapt_uv_options()
     # A workspace or a path dependency may need any of the files.
     command.inputs.files = shell.files
     command.requirements += [("-r", EXPORTED), *requirements] if export else requirements
+    command.replaces_tool = True
     command.add_to_stage(export, is_editable=is_editable)
 
 
@@ -136,6 +144,7 @@ class _InstallCommand:
         """The index options; a later --index-url overrides an earlier one."""
         self.options: list[Option] = []
         self.index_hints: list[str] = []
+        self.replaces_tool = False
         self.uses_own_wheels = False
         """Whether the command installs wheels that an earlier command built, and that do not exist here."""
 
@@ -274,6 +283,7 @@ class _InstallCommand:
             variables={name: variables[name] for name in sorted(self.inputs.variables & variables.keys())},
             index_hints=tuple(dict.fromkeys([*stage.index_hints, *self.index_hints])),
             uninstalls=tuple(stage.uninstalls),
+            replaces_tool=self.replaces_tool,
             export=export,
             is_editable=is_editable,
         )

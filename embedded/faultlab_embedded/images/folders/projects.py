@@ -103,7 +103,7 @@ def add_install(shell: Shell, command: re.Match[str], arguments: Sequence[str]) 
             shell, project, is_locked=bool(root), is_export=action == "export"
         )
     elif root:
-        export, requirements = _plan_uv_export(project, root), []
+        export, requirements = _plan_uv_export(shell, project, root), []
     else:
         export, requirements = None, _read_requirements(project)
     installs.add_project_install(
@@ -154,13 +154,16 @@ def _find_upwards(shell: Shell, directory: str, name: str) -> str:
     return directory
 
 
-def _plan_uv_export(project: _Project, root: str) -> Export:
+def _plan_uv_export(shell: Shell, project: _Project, root: str) -> Export:
     """Returns the export of the uv.lock in `root`. Its output includes the project itself."""
     selection = [
         f"{option}={value}" if value else option
         for option, value in dict.fromkeys(project.options)
         if _UV_SELECTION.fullmatch(option)
     ]
+    if sum(path.endswith("/pyproject.toml") for path in shell.files) == 1:
+        # Unlike `uv sync`, the export cannot select a member of a workspace before its files are there.
+        selection = [word for word in selection if not word.startswith("--package=")]
     offline = ("--frozen", "--offline", "--no-config", "--no-cache", "--no-python-downloads")
     location = f"--project={posixpath.relpath(project.directory, root)}"
     return Export(

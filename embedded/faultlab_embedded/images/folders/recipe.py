@@ -276,7 +276,7 @@ class _DockerfileInterpreter:
         """Installs the folder's requirements file or its lock file, where RUN lines may not have."""
         stage = self._stage
         has_requirements = self._context.find_matching(REQUIREMENTS)
-        refused = [install for install in stage.installs if install.export and install.index_hints]
+        refused = [install for install in stage.installs if install.replaces_tool and install.index_hints]
         if refused and has_requirements:  # The user may have exported it, with the index that it needs.
             stage.installs = [install for install in stage.installs if install not in refused]
             stage.skipped.append(SkippedStep("the install by uv or Poetry", provides="python_packages"))

@@ -39,6 +39,8 @@ class Install(NamedTuple):
     """Hints that a real build may have chosen another index. An install with any hint is refused."""
     uninstalls: tuple[str, ...] = ()
     """The packages to remove first."""
+    replaces_tool: bool = False
+    """Whether it stands for a command of uv or Poetry."""
     export: Export | None = None
     """Runs in `directory` before pip."""
     is_editable: bool = False

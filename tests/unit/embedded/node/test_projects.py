@@ -15,6 +15,7 @@ from faultlab_embedded.images.folders.registry import Folder
 from faultlab_embedded.images.folders.stage import EXPORTED, SkippedStep, Stage
 
 URL = "https://index.test/simple"
+PYPI = "https://pypi.org/simple"
 FROM = "FROM python:3.12\n"
 APP = f"{FROM}WORKDIR /app\nCOPY . .\n"
 SCRIPTS = Path(builder._SCRIPTS)
@@ -121,6 +122,20 @@ def test_poetry_installs_its_groups(tmp_path: Path, command: str, groups: str, p
     assert stage.installs[0].arguments == ("--no-deps", "-r", EXPORTED, *project)
 
 
+@pytest.mark.parametrize("member", [{}, {"api/pyproject.toml": ""}])
+def test_a_member_of_a_workspace_is_selected_only_if_it_is_there(
+    tmp_path: Path, member: dict[str, str]
+) -> None:
+    stage = read(tmp_path, f"{APP}RUN uv sync --no-install-workspace --package api", UV | member)
+    assert ("--package=api" in get_export(stage)) == bool(member)
+
+
+def test_exported_requirements_stand_in_for_an_install_that_would_be_refused(tmp_path: Path) -> None:
+    contents = {"pyproject.toml": '[tool.uv.sources]\na = {path = "a"}', "requirements.txt": "./a"}
+    (install,) = read(tmp_path, f"{APP}RUN uv sync", contents).installs
+    assert install.arguments == ("-r", "./requirements.txt")
+
+
 def test_poetry_passes_over_a_project_without_its_code(tmp_path: Path) -> None:
     (install,) = read(tmp_path, f"{APP}RUN poetry install", {"pyproject.toml": POETRY, "app.py": ""}).installs
     assert install.arguments == ("-r", EXPORTED)
@@ -145,6 +160,11 @@ def test_poetry_passes_over_a_project_without_its_code(tmp_path: Path) -> None:
         (f"RUN uv sync $(test a && echo --index-url={URL})", {}),
         (f"RUN if a; then export UV_INDEX_URL={URL}; uv sync; fi", {}),
         ("RUN --mount=type=secret,id=a . /run/secrets/a && uv sync", {}),
+        (
+            f"ENV PIP_INDEX_URL={URL} UV_INDEX_URL={PYPI}\nRUN uv sync",
+            {"uv.lock": PUBLIC_LOCK + PRIVATE_LOCK},
+        ),
+        (f"ENV PIP_EXTRA_INDEX_URL={PYPI}\nRUN uv sync", {"uv.lock": PRIVATE_LOCK}),
         ("CMD uv run shop", {"uv.lock": PUBLIC_LOCK + PRIVATE_LOCK}),
         ("RUN poetry install", {"pyproject.toml": f'{POETRY}[[tool.poetry.source]]\nurl = "{URL}"'}),
         ("RUN poetry install", {"poetry.lock": f"[[package]]\n{PRIVATE_POETRY_LOCK}"}),
@@ -170,6 +190,7 @@ def test_an_index_that_only_the_tool_knows_is_never_replaced_by_the_public_one(
     [
         ("RUN uv sync", {"uv.lock": PRIVATE_LOCK * 2}),
         ("RUN poetry install", {"poetry.lock": PRIVATE_POETRY_LOCK * 2}),
+        (f"ENV PIP_INDEX_URL={PYPI}\nRUN uv sync", {"uv.lock": PRIVATE_LOCK}),
         (f"ENV UV_DEFAULT_INDEX={URL}\nRUN uv sync", {}),
     ],
 )
