@@ -222,7 +222,9 @@ class Sampler:
                 return self._own_ids[noun]
             if kind in ("integer", "number"):
                 raise LeftOut(Reason.NO_ID)
-            return "{uuid}" if "uuid" in schema.get("format", "") else UNIQUE
+            if "uuid" in schema.get("format", ""):
+                return "{uuid}"
+            return choose_valid(schema, [*list_texts(schema, must_be_new=True), "{uuid}"])
         if kind in ("integer", "number"):
             given = [value for value in examples if type(value) in (int, float) and math.isfinite(value)]
             return choose_valid(
@@ -231,9 +233,7 @@ class Sampler:
         if not choices and "password" in (*split_words(name), schema.get("format")):
             self.has_password = True
             return "{password}"
-        texts = list(
-            self._list_texts(schema, name, str(example or "")[:MAX_TEXT_LENGTH], is_fixed=bool(choices))
-        )
+        texts = self._list_texts(schema, name, str(example or "")[:MAX_TEXT_LENGTH], is_fixed=bool(choices))
         for choice in choices[:MAX_SCHEMAS]:
             texts += self._list_texts(schema, name, str(choice), is_fixed=True)
         text: str = choose_valid(schema, texts, position)
@@ -321,9 +321,6 @@ class Sampler:
         if template := _FORMATS.get(format_name, _FORMATS["date"] if "date" in words else ""):
             text = template.replace("{day}", "2" if words & {"end", "to", "until"} else "1")
             # An example's date may have passed, and its UUID may be in use.
-            texts = (
-                [text, *texts]
-                if self._is_write and "{" in template and format_name in _FORMATS
-                else [*texts, text]
-            )
+            is_preferred = self._is_write and "{" in template and format_name in _FORMATS
+            texts.insert(0 if is_preferred else len(texts), text)
         return [*texts, *list_texts(schema, must_be_new=must_be_new)]

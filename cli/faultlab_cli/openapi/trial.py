@@ -99,9 +99,10 @@ class Trial:
         self.login_problem = ""
         """The step at which the sign-up or the login failed, with its masked response; empty if none did."""
         self._secrets = [*secrets, *(value.rpartition(" ")[2] for value in headers.values())]
-        self._needs_credential = True
+        self._advises_header = True
         """Whether a 401 or a 403 is best solved by --header, and not by repairing the sign-up."""
         self._last_responses: dict[str, httpx.Response] = {}
+        self._headers = headers
         self._client = Client(self._request, self.calls, dict(headers))
         self._own: dict[str, tuple[Id, ...]] = {}
         """The ids of objects that the load creates, by route. Writes use no others."""
@@ -130,9 +131,12 @@ class Trial:
                     self._send(Sampler(self.document, operation, {}).build_call())
                     self._sampled.add(operation.name)
         for operation in self._operations * 3:  # A body may need an id from a later operation.
-            if all(call.name != operation.name for call in self.calls):
+            is_unsafe = self.left_out.get(operation.name) is Reason.UNSAFE
+            if not is_unsafe and all(call.name != operation.name for call in self.calls):
                 with self._note_failure(operation.name):
                     self._try_operation(operation)
+                    if operation.name in self._actions and operation.name in self.succeeded:
+                        self._check_session()
         self._deadline = time.monotonic() + MAX_PASS_S
         self._confirm_calls()
         self._confirm_audits()
@@ -173,48 +177,64 @@ class Trial:
             self.calls[:] = [call for call in self.calls if call.name != name]
 
     def _log_in(self) -> None:
-        """Keeps the first login that opens a refused read, or else the first that gets a credential."""
+        """Keeps the first login that opens a read which is refused without it, or any if there is none.
+
+        Failing that, it keeps one that only lacks the rights for those reads, since it may still write.
+        """
         if not self._logins:
             return
         reads = [Call(operation.name) for operation in self._reads.values() if not operation.item]
-        refused = [call for call in reads if self._client.send(call).status_code in (401, 403)]
-        headers = self._client.headers
+        statuses = {call.name: self._client.send(call).status_code for call in reads}
+        refused = [call for call in reads if statuses[call.name] in (401, 403)]
+        public = [call for call in reads if statuses[call.name] == 200]
         for login in self._logins:
             sign_up = login.calls[0].name
             if sign_up in self._last_responses and sign_up not in self.succeeded:
                 continue
-            client = Client(self._request, self.calls, dict(headers))
-            has_credential = client.log_in(login)
-            is_useful = has_credential and (
-                not refused or any(client.send(call).is_success for call in refused)
-            )
-            if is_useful or not self.login:
-                self._note_login(login, client, refused[0].name if has_credential and refused else "")
-            if is_useful or (has_credential and not self.login):
+            client = Client(self._request, self.calls, dict(self._headers))
+            if not client.log_in(login):
+                # The first failure stays, unless this attempt got further.
+                if sign_up in self.succeeded and len(login.calls) > 1 and not self.login:
+                    self._quote_failure("The login", login.calls[-1].name, client)
+                elif not self.login_problem:
+                    self._quote_failure("The sign-up", sign_up, client)
+            elif not refused or any(client.send(call).is_success for call in refused):
                 self.login = login
                 self._client = client
-            if is_useful:
                 self.login_problem = ""
+                self._advises_header = True
                 return
+            elif not self.login:
+                self._quote_failure("After the login,", refused[0].name, client)
+                is_known = self._last_responses[refused[0].name].status_code == 403
+                # Some services refuse even a public page to a credential that they do not understand.
+                if is_known and all(client.send(call).is_success for call in public):
+                    self.login = login
+                    self._client = client
 
-    def _note_login(self, login: Login, client: Client, refused_read: str) -> None:
-        """Says at which step an attempt to log in failed, unless an earlier attempt got further."""
-        sign_up = login.calls[0].name
-        name = refused_read or (login.calls[-1].name if sign_up in self.succeeded else sign_up)
-        if self.login_problem and name == sign_up and not refused_read:
-            return
+    def _quote_failure(self, step: str, name: str, client: Client) -> None:
+        """Sets `login_problem` to the latest response of the operation with this name."""
         response = self._last_responses[name]
         masker = Masker([client.password, *client.headers.values(), *self._secrets])
         body = " ".join(masker.mask(response.text[: 20 * MAX_QUOTE_LENGTH]).split())[:MAX_QUOTE_LENGTH]
-        answer = f"{name} answered {response.status_code or 'nothing'}"
+        self.login_problem = f"{step} {name} answered {response.status_code or 'nothing'}"
         if response.is_success:  # The body may hold a credential under a name that the masker does not know.
-            answer += " with no token or cookie"
+            self.login_problem += " with no token or cookie"
         elif body:
-            answer += f": {body}"
-        step = "The load logs in, but" if refused_read else "The sign-up" if name == sign_up else "The login"
-        self.login_problem = f"{step} {answer}"
-        # Without a fault of the service, only an administrator or a verified account may get further.
-        self._needs_credential = response.is_success or response.status_code in (401, 403)
+            self.login_problem += f": {body}"
+        # A refusal means that only an administrator or a verified account gets further.
+        self._advises_header = response.is_success or response.status_code in (401, 403)
+
+    def _check_session(self) -> None:
+        """Signs up anew and raises LeftOut if the latest action has ended the session, whatever its name."""
+        if self.login is None:
+            return
+        for call in self.calls:
+            is_plain_read = call.name.startswith("GET") and not call.ids
+            if is_plain_read and self._client.send(call).status_code in (401, 403):
+                self._client = Client(self._request, self.calls, dict(self._headers))
+                self._client.log_in(self.login)
+                raise LeftOut(Reason.UNSAFE)
 
     def _try_operation(self, operation: Operation) -> None:
         """Adds the operation to the load if it succeeds with one of its sample bodies. Raises LeftOut."""
@@ -225,7 +245,9 @@ class Trial:
             # Beside /files/{id}, /files/{key}/latest needs another field of the same object.
             name = PARAMETER.findall(operation.path)[-1]
             source = ids[-1].source
-            if name != self.document.items[operation.item][-1] and name in self._client.objects[source]:
+            if name != self.document.items[operation.item][-1] and name in self._client.objects.get(
+                source, ()
+            ):
                 ids = (*ids[:-1], Id(source, name))
         own_ids = {extract_noun(item): own[0] for item, own in self._own.items() if len(own) == 1}
         values = ids or self._find_ids_by_name(operation, own_ids)
@@ -399,7 +421,7 @@ class Trial:
             for name, reason in self.left_out.items()
             if name not in used
         }
-        yield from describe_left_out(left_out, needs_credential=self._needs_credential)
+        yield from describe_left_out(left_out, needs_credential=self._advises_header)
         if self.document.unread_paths:
             yield f"Not counted: {format_count(self.document.unread_paths, 'path')}, malformed or external."
         if audited:

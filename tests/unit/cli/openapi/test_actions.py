@@ -71,3 +71,18 @@ def test_an_action_gets_a_new_object_that_no_audit_reads():
     assert (calls[-1].name, calls[-1].ids) == ("POST /notes/{note_id}/archive", (Id("POST /notes", "id"),))
     assert [call.name for call in calls if call.audit] == ["POST /notes"]
     assert "1" in api.notes
+
+
+def test_an_action_that_is_seen_to_end_the_session_is_left_out():
+    class ForgetfulNotes(Notes):
+        def answer(self, method, path, body, credential):
+            if path == "/leave":
+                self.accounts.clear()
+                return 200, {}
+            return super().answer(method, path, body, credential)
+
+    api = ForgetfulNotes(needs_login=True)
+    api.paths["/leave"] = {"post": {}}
+    calls = run_trial(api, is_isolated=True).calls
+    assert "POST /leave" not in [call.name for call in calls]
+    assert [call.name for call in calls if call.audit] == ["POST /notes"]

@@ -36,7 +36,7 @@ def test_the_loads_sign_up_has_the_given_headers(monkeypatch):
         ("POST /signup", (403, "admins only"), "403: admins only", True),
         ("POST /login", (400, "not verified"), "The login POST /login answered 400: not verified", False),
         ("POST /login", (200, {"ticket": "canary12"}), "200 with no token or cookie", True),
-        ("GET /notes", (403, "not verified"), "logs in, but GET /notes answered 403: not verified", True),
+        ("GET /notes", (403, "not verified"), "After the login, GET /notes answered 403: not verified", True),
     ],
 )
 def test_a_failure_is_quoted_without_secrets(request_name, answer, message, advises_header):

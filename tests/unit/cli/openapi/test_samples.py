@@ -48,6 +48,7 @@ def send(call):
         ("name", {"type": "string", "pattern": "^[A-Z][a-z]+$"}),
         ("currency", {"type": "string", "pattern": "^[A-Z]{3}$", "example": "euro"}),
         ("color", {"type": "string", "enum": ["red", "blue"], "example": "green"}),
+        ("sku", {"type": "string", "maxLength": 8}),
         ("email", {"type": "string", "maxLength": 20}),
     ],
 )
