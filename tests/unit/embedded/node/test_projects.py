@@ -131,7 +131,10 @@ def test_a_member_of_a_workspace_is_selected_only_if_it_is_there(
 
 
 def test_exported_requirements_stand_in_for_an_install_that_would_be_refused(tmp_path: Path) -> None:
-    contents = {"pyproject.toml": '[tool.uv.sources]\na = {path = "a"}', "requirements.txt": "./a"}
+    contents = {
+        "pyproject.toml": f'{PROJECT}[tool.uv.sources]\na = {{path = "a"}}',
+        "requirements.txt": "./a",
+    }
     (install,) = read(tmp_path, f"{APP}RUN uv sync", contents).installs
     assert install.arguments == ("-r", "./requirements.txt")
 
