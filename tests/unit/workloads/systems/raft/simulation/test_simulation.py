@@ -156,3 +156,9 @@ def test_damage_right_after_a_restart_spares_the_group_that_recovery_wrote_again
 def test_a_complete_snapshot_is_installed_before_the_next_one_begins(seed: int) -> None:
     """In these runs, one Ready has the last chunk of a snapshot and the first chunk of a later one."""
     assert simulate(seed).violation is None
+
+
+@pytest.mark.slow
+def test_a_leader_whose_queue_outlasts_impatient_clients_makes_progress() -> None:
+    """In this run, the leader commits about 35 entries a second, and clients give up after 0.1 s."""
+    assert simulate(810000848).violation is None

@@ -53,6 +53,10 @@ def test_no_invariant_is_broken_while_tokens_move_and_everything_goes_wrong(seed
     assert outcome.operations > 50
 
 
+def test_a_move_that_loses_many_chunks_ends_once_the_losses_stop():
+    assert run_seed(840000536).violation is None
+
+
 @pytest.mark.parametrize("rule", RULES)
 def test_without_any_of_its_guards_an_invariant_is_soon_broken(rule):
     for seed in range(FIRST_SEED.get(rule, 1), MAX_SEEDS + 1):
