@@ -6,7 +6,7 @@ from typing import Final
 
 from faultlab.load.browser import Form, HtmlForm, find_form, parse_forms
 from faultlab_cli.openapi.samples import EMAIL
-from faultlab_cli.openapi.scalars import UNIQUE, UNIQUE_LENGTH
+from faultlab_cli.openapi.scalars import UNIQUE
 
 _SAMPLES: Final = {
     "email": EMAIL,
@@ -40,15 +40,12 @@ def fill_form(shown: HtmlForm, page: str, action: str) -> Form:
 
 
 def _choose_sample(name: str, attributes: Mapping[str, str]) -> str:
-    """Returns a value for a field, by its type, its name and its limits."""
+    """Returns a value for a field, by its type or else its name."""
     if attributes["type"] in _SAMPLES:
         return attributes.get("min") or _SAMPLES[attributes["type"]]
     if kind := re.search(r"(email|url|date)\]?$", name.lower()):
         return _SAMPLES[kind[1]]
-    limits = [attributes.get(limit, "") for limit in ("minlength", "maxlength")]
-    shortest, longest = (int(limit) if re.fullmatch("[0-9]{1,3}", limit) else None for limit in limits)
-    length = min(max(shortest or 0, UNIQUE_LENGTH), longest or 999)
-    return UNIQUE if length == UNIQUE_LENGTH else f"{{unique:{length}}}"
+    return UNIQUE
 
 
 def describe_purpose(form: Form, shown: HtmlForm) -> str:

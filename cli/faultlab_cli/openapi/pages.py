@@ -11,13 +11,12 @@ import time
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any, Final
-from urllib.parse import urlencode
 from uuid import uuid4
 
 import httpx
 
 from faultlab.load.browser import Browser, Form, find_form, parse_forms
-from faultlab.text import format_count, join_names
+from faultlab.text import join_names
 from faultlab_cli.openapi.forms import (
     count_passwords,
     describe_purpose,
@@ -46,6 +45,8 @@ REPEATS: Final = 3
 """How often a form must give the same status. That is enough to notice most locks after failed logins."""
 USUAL_PAGES: Final = ("/login", "/accounts/login/", "/admin/", "/register", "/signup")
 """Are tried in a copy. Often no link leads there, and no other page uses the database."""
+_REFUSALS: Final = (400, 401, 422)
+"""The statuses with which Rails and others show a login again. 403 and 429 mean a bad token or a lock."""
 _LINK: Final = re.compile(r"""(?i)<a\s[^<>]{0,500}?href=["']?([^"'\s<>]+)""")
 
 
@@ -102,6 +103,7 @@ class PageTrial:
                     self.forms.append(self._repeat(browser, form))
                 elif not (self.login or self.refused_login):
                     self.refused_login = self._repeat(browser, form)
+        # A form has no placeholders for ids, because any id on a page may belong to somebody's object.
         for name in set(self._options.actions).difference(form.name for form in forms):
             self.left_out[name] = Reason.NO_FORM
 
@@ -142,7 +144,7 @@ class PageTrial:
             pages[path] = response.text
             if depths[start] == max_depth:
                 continue
-            for link in self._list_links(path, response.text):
+            for link in self._resolve_links(path, _LINK.findall(response.text)[:MAX_LINKS]):
                 shape = re.sub(r"[^/]*\d[^/]*", "", link)
                 if link not in depths and shapes[shape] < MAX_SIMILAR:
                     shapes[shape] += 1
@@ -152,22 +154,8 @@ class PageTrial:
 
     def _resolve_links(self, page: str, links: Sequence[str]) -> list[str]:
         """Returns the paths of those links that stay in the service and are no actions."""
-        paths = [self._service.resolve_link(page, link) for link in links]
+        paths = [self._service.resolve_link(page, html.unescape(link)) for link in links]
         return [path for path in paths if path and not is_action(path)]
-
-    def _list_links(self, page: str, text: str) -> Iterator[str]:
-        """Yields the paths of a page's links, and in a copy those of its searches with a sample query."""
-        for shown in itertools.islice(parse_forms(text), MAX_FORMS):
-            if (
-                self._options.is_copy
-                and shown.method == "GET"
-                and shown.inputs
-                and not count_passwords(shown)
-            ):
-                for path in self._resolve_links(page, [shown.action]):
-                    if not is_action(describe_purpose(Form(page, path, shown.button or ""), shown)):
-                        yield f"{path}?{urlencode(dict.fromkeys(shown.inputs, '1'))}"
-        yield from self._resolve_links(page, list(map(html.unescape, _LINK.findall(text)[:MAX_LINKS])))
 
     def _list_forms(self, pages: dict[str, str]) -> list[Form]:
         """Returns the POST forms that may be submitted, each only once, and notes why the others may not."""
@@ -213,9 +201,8 @@ class PageTrial:
         target = self._resolve_links(form.action, response.headers.get_list("Location"))
         if status in (302, 303) and target:
             path, response = self._service.fetch(target[0], browser.get)
-        # Rails and others show a refused login again with a status such as 422.
         elif not (
-            response.is_success or (is_login(form) and status < 423 and find_form(form, response.text))
+            response.is_success or (is_login(form) and status in _REFUSALS and find_form(form, response.text))
         ):
             raise LeftOut(status or Reason.NO_ANSWER)
         is_accepted = not is_refused(form._replace(page=path), unique, before, response.text)
@@ -247,9 +234,9 @@ class PageTrial:
             form, is_accepted = self._submit(browser, form, f"fl{uuid4().hex[:10]}")
             statuses.add(form.status)
             if not is_accepted:
-                self._shown_again.add(form.action)
+                self._shown_again.add(form.name)
         if len(statuses) > 1:
-            raise LeftOut(Reason.NO_FORM)
+            raise LeftOut(form.status)
         if form.name not in self._fast:
             raise LeftOut(Reason.SLOW)
         return form
@@ -260,14 +247,12 @@ class PageTrial:
         if not pages:
             return []
         dropped = [f"GET {page}" for page in self.pages if page not in pages]
+        forms = filter(None, [*self.forms, self.refused_login])
+        dropped += [form.name for form in forms if form.name in names or form.page not in pages]
         self.pages = pages
-        for form in filter(None, [*self.forms, self.refused_login]):
-            if form.name in names or form.page not in pages:
-                dropped.append(form.name)
-                if form is self.refused_login:
-                    self.refused_login = None
-                else:
-                    self.forms.remove(form)
+        self.forms = [form for form in self.forms if form.name not in dropped]
+        if self.refused_login and self.refused_login.name in dropped:
+            self.refused_login = None
         return dropped
 
     def list_candidates(self) -> list[str]:
@@ -276,24 +261,19 @@ class PageTrial:
 
     def describe(self) -> str:
         """Returns what the load does, and how much that shows."""
-        accepted = [form.name for form in self.forms if form.action not in self._shown_again]
-        refused = [form.name for form in self.forms if form.action in self._shown_again]
         pages = join_names(self.pages, limit=5)
         if not (self.forms or self.login or self.refused_login):
             return f"The load only gets {pages}. That shows little, because such pages may use no dependency."
         text = f"The load gets {pages}."
         if self.login:
-            text += f" It signs up once at {self.login[0].action}, and its users share that session."
+            text += f" In each run it signs up at {self.login[0].action}, and its users share that session."
+        accepted = [form.name for form in self.forms if form.name not in self._shown_again]
         if accepted:
-            text += f" It submits {format_count(len(accepted), 'form')}: {join_names(accepted, limit=5)}."
-        if refused:
+            text += f" It submits {join_names(accepted, limit=5)}."
+        if refused := [form.name for form in self.forms if form.name not in accepted]:
             text += (
                 f" It sends {join_names(refused, limit=5)}, which the service refuses or only shows again."
             )
         if self.refused_login:
-            text += (
-                f" It tries to log in at {self.refused_login.action} without an account, which is refused."
-            )
-        if accepted:
-            return f"{text} There is no audit, so lost data goes unnoticed."
-        return f"{text} It tests no writes."
+            text += f" It tries to log in at {self.refused_login.action} without an account, and is refused."
+        return text if accepted else f"{text} It tests no writes."

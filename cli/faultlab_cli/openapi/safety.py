@@ -46,7 +46,7 @@ class Reason(Enum):
     UNSUPPORTED = "malformed, refers to another file, or needs a body other than JSON or a form"
     NO_SAMPLE = "no sample value fits a field's schema (an example in the document helps)"
     REFUSED = "the sign-up, or the login after it, was refused"
-    NO_FORM = "no page showed the form each time, or its status varied"
+    NO_FORM = "no page has a form with exactly this path, or not each time"
     NO_ANSWER = "no complete response"
     SLOW = "too slow for a load"
     NO_TIME = "the trial ran out of time"

@@ -10,7 +10,7 @@ from wsgiref.simple_server import WSGIRequestHandler, make_server
 import httpx
 
 CREDENTIALS = '<input type="email" name="email"><input type=password name="password">'
-ENTRY = """<input name="title" maxlength="5"><textarea name="text"></textarea>
+ENTRY = """<input name="title"><textarea name="text"></textarea>
 <input type="checkbox" name="spam"><select name="mood"><option value="">Choose<option>glad</select>
 <button>Save</button><button name="x">No</button>"""
 

@@ -13,7 +13,7 @@ from faultlab_cli.openapi.safety import Reason
 from faultlab_cli.openapi.service import Service
 
 from tests.support.sentences import assert_mentions
-from tests.unit.cli.openapi.guestbook import Guestbook, serve
+from tests.unit.cli.openapi.guestbook import CREDENTIALS, Guestbook, serve
 from tests.unit.cli.openapi.test_trial import mask_source
 from tests.unit.workloads.load.program import running, wait_for_status
 from tests.unit.workloads.load.service.test_own_locustfile import _config
@@ -55,13 +55,11 @@ def test_it_signs_up_and_submits_the_form_behind_the_login():
     site = Guestbook()
     trial = run_trial(site)
     assert [form.action for form in trial.login] == ["/signup", "/login"]
-    assert trial.forms == [
-        Form("/book", "/book", "Save", {"title": "{unique:5}", "text": "{unique}"}, (), 302)
-    ]
+    assert trial.forms == [Form("/book", "/book", "Save", {"title": "{unique}", "text": "{unique}"}, (), 302)]
     assert site.entries[0].keys() == {"title", "text", "mood"}
     assert site.entries[0]["mood"] == "glad"
     assert "GET /logout" not in site.requests
-    assert_mentions(trial.describe(), "signs up once at /signup", "submits 1 form: POST /book", "no audit")
+    assert_mentions(trial.describe(), "signs up at /signup", "submits POST /book")
 
 
 def test_the_file_has_no_token_and_no_page_of_the_trials_account():
@@ -114,7 +112,7 @@ def test_a_form_that_may_reach_the_outside_needs_an_isolated_copy():
 def test_a_form_that_is_shown_again_with_errors_is_not_called_a_write():
     site = with_form("<input name=a>")
     site.posts["/notes"] = 200, site.pages["/"]
-    assert "submits 1 form" in run_trial(site).describe()
+    assert "submits POST /notes" in run_trial(site).describe()
     site.posts["/notes"] = 200, f'<ul class="errorlist">{site.pages["/"]}'
     assert_mentions(run_trial(site).describe(), "POST /notes, which the service refuses", "tests no writes")
 
@@ -125,6 +123,13 @@ def test_without_an_account_the_load_tries_a_login_and_says_so():
     trial = run_trial(site)
     assert (trial.login, trial.forms, trial.left_out) == ([], [], {"POST /signup": Reason.REFUSED})
     assert_mentions(trial.describe(), "log in at /login without an account", "tests no writes")
+
+
+@pytest.mark.parametrize(("status", "is_used"), [(422, True), (429, False)])
+def test_a_login_may_be_refused_with_a_status_but_not_by_a_lock(status, is_used):
+    site = with_form(CREDENTIALS, "/session")
+    site.posts["/session"] = status, site.pages["/"]
+    assert bool(run_trial(site).refused_login) is is_used
 
 
 def test_a_file_is_uploaded_and_a_server_error_is_noted():
@@ -140,11 +145,11 @@ def test_links_are_followed_to_a_depth_and_similar_ones_only_twice():
     site.pages |= {f"/items/{number}": "" for number in range(9)}
     site.pages |= {
         "/a": '<a href="b">',
-        "/b": '<a href="c"><form><input name=q>',
+        "/b": '<a href="c">',
         "/c": '<a href="d">',
         "/d": "",
     }
-    assert run_trial(site).pages == ["/", "/a", "/items/0", "/items/1", "/b", "/b?q=1", "/c"]
+    assert run_trial(site).pages == ["/", "/a", "/items/0", "/items/1", "/b", "/c"]
     assert run_trial(site, is_copy=False).pages == ["/", "/a", "/items/0", "/items/1"]
 
 
