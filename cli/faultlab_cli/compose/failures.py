@@ -45,7 +45,7 @@ class Circumstances:
     is_waiting: bool
     """Whether a store, a one-off service or a dependency is not ready, so that no exit counts."""
     may_be_waiting: bool
-    """Whether another service is not ready, or has no probe that would tell."""
+    """Whether another service is starting, or has no probe that would tell."""
     awaits_setup: bool
 
 

@@ -73,13 +73,12 @@ def choose_front(startup: Startup, candidates: dict[str, list[int]]) -> str:
 
 
 def recheck_candidates(startup: Startup, candidates: dict[str, list[int]]) -> None:
-    """Raises CliError if a candidate has exited since the last look, and does not stay up when it is back."""
+    """Raises CliError if a candidate has exited since the last look, and does not come back."""
+    # The run without faults judges the other services, and a crash from which a candidate comes back.
+    startup.watched = list(candidates)
     before = dict(startup.exits)
     startup.observe()
     exited = {name: ports for name, ports in candidates.items() if startup.exits[name] > before[name]}
-    for name in exited:
-        if startup.exits[name] > before[name] + 1:
-            raise startup.build_error(name, "keeps exiting")
     if exited:
         _await_answers(startup, exited)
 

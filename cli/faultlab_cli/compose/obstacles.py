@@ -39,8 +39,8 @@ class Obstacles:
             lines.append("A copy gets no access to the host:")
             lines += [f"  {name} needs {', '.join(needs)}" for name, needs in self.host_access.items()]
             lines.append(
-                "Change that in a file for --override. There, `KEY: !reset null` removes a setting, and "
-                "`volumes: [PATH]` replaces the mount at that path of the container by an empty volume."
+                "Copy outside files into the project, or add --override FILE. There, `volumes: [PATH]` "
+                "puts an empty volume at the container's PATH, and `KEY: !reset null` removes a setting."
             )
         if self.images:
             lines.append("The embedded world cannot run these images:")

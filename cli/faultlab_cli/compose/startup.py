@@ -43,6 +43,8 @@ class Startup:
         self.namespace = pods.namespace
         self.translation = pods.translation
         self.console = console
+        self.watched = list(self.translation.workloads)
+        """The services that `observe` looks at."""
         self.ended: set[str] = set()
         """The services that have exited with 0, and stay stopped."""
         self.exits: dict[str, int] = {}
@@ -57,6 +59,7 @@ class Startup:
         self._ready: set[str] = set()
         self._restarted: set[str] = set()
         self._stuck: set[str] = set()
+        self._backing_off: set[str] = set()
         self._detectors: dict[tuple[str, str], FailureDetector] = {}
         """By the pod's uid and the container's name."""
         self._unmanaged: set[str] = set()
@@ -180,7 +183,8 @@ class Startup:
         The services in `silent` should answer HTTP and do not, so their readiness proves nothing.
         """
         examined = {}
-        for name, workload in self.translation.workloads.items():
+        for name in self.watched:
+            workload = self.translation.workloads[name]
             pods = [] if name in self.ended else self.pods.list_by_service(name)
             for pod in pods:
                 self._observe_pod(name, workload, pod)
@@ -202,6 +206,9 @@ class Startup:
         state = container.get("lastState", {}) | container.get("state", {})
         has_exited = "terminated" in state and "running" not in state
         self.exits[name] = container.get("restartCount", 0) + has_exited
+        self._backing_off.discard(name)
+        if has_exited:
+            self._backing_off.add(name)
         if "running" in state:
             self._started_at.setdefault(name, time.monotonic())
         if state.get("terminated", {}).get("exitCode") != 0:
@@ -226,7 +233,7 @@ class Startup:
         circumstances = Circumstances(
             # One that keeps exiting too may be waiting for this one, so it is no excuse for ever.
             is_waiting=any(self.exits.get(other, 0) < 2 for other in awaited & unready),
-            may_be_waiting=unprobed or bool(unready),
+            may_be_waiting=unprobed or bool(unready - self._backing_off),
             awaits_setup=bool(self._setup) and self._may_set_up_early,
         )
         status = pod.get("status", {})
@@ -261,7 +268,8 @@ class Startup:
             self.kube.delete(path, wait_s=START_TIMEOUT_S)
         for pod in self.pods.list_by_service(name):
             self.kube.delete(f"{self.pods.path}/{pod['metadata']['name']}", wait_s=START_TIMEOUT_S)
-        self._create(name)
+        if name in self._unmanaged or self.translation.workloads[name]["kind"] == "Job":
+            self._create(name)
 
     def has_crashed(self, name: str) -> bool:
         """Returns whether the service has exited, or its log has shown a failure while it was running."""

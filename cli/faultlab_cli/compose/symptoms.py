@@ -53,7 +53,8 @@ def lacks_code(log: Sequence[str]) -> bool:
 
 def lacks_connection(log: Sequence[str]) -> bool:
     """Returns whether a run may have ended only because another service was not up."""
-    return has_symptom(log, _CONNECTION)
+    # The indented lines of a traceback are code, which may mention connections whatever has failed.
+    return has_symptom([line for line in log[-TAIL_LINES:] if not line[:1].isspace()], _CONNECTION)
 
 
 def has_symptom(log: Sequence[str], symptom: re.Pattern[str]) -> bool:

@@ -238,6 +238,12 @@ def test_the_plainer_the_cause_the_sooner_a_start_fails(cluster: Cluster, log: s
     assert cluster.restarts["web"] == restarts
 
 
+def test_services_that_keep_exiting_do_not_excuse_each_other(cluster: Cluster) -> None:
+    cluster.restarts = {"web": 0, "worker": 0}
+    assert "keeps exiting" in find(web=WEB, worker={"image": "web"})
+    assert cluster.restarts == {"web": 3, "worker": 3}
+
+
 def test_exits_do_not_count_while_a_store_is_starting(cluster: Cluster) -> None:
     cluster.restarts["web"] = 0
     cluster.delays["db"] = 20
@@ -280,12 +286,14 @@ def test_a_candidate_that_has_crashed_is_not_passed_over(cluster: Cluster, monke
 
 def test_a_candidate_that_crashes_before_the_first_fault_stops_the_search(cluster, monkeypatch) -> None:
     def search(command: FindCommand) -> None:
+        cluster.restarts["worker"] = 9  # That is for the run without faults to report.
         command.check_services()
         cluster.restarts["shop"] = 0
         command.check_services()
 
     monkeypatch.setattr(FindCommand, "execute", search)
-    assert "shop keeps exiting" in find(shop=WEB | {"ports": [{"target": 22}]}, gauge=WEB)
+    worker = {"image": "web", "restart": "always"}
+    assert "shop keeps exiting" in find(shop=WEB | {"ports": [{"target": 22}]}, gauge=WEB, worker=worker)
 
 
 def test_the_setup_runs_in_order_once_all_are_ready_and_is_repeated_without_secrets(cluster: Cluster) -> None:

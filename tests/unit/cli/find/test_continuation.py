@@ -1,12 +1,14 @@
 """`faultlab find --continue` keeps what an earlier search has shown, and none of its permissions."""
 
 import json
+from dataclasses import replace
 
 import pytest
 from typer.testing import CliRunner
 
 from faultlab_cli.cluster import contexts
 from faultlab_cli.find import command
+from faultlab_cli.find.command import FindCommand
 from faultlab_cli.main import app
 
 from tests.support import ROOT
@@ -118,3 +120,17 @@ def test_earlier_findings_and_their_missing_files_are_named(find, tmp_path):
     find("--budget", "2m")
     (tmp_path / "nightly/found-1.yaml").unlink()
     assert_mentions(find("--budget", "40s")[1].output, "Finding 1 is from an earlier call", "is missing")
+
+
+def test_a_search_with_another_setup_is_not_continued(find, monkeypatch):
+    execute = FindCommand.execute
+
+    def plan(*setup: str) -> str:
+        monkeypatch.setattr(FindCommand, "execute", lambda command: execute(replace(command, setup=setup)))
+        return find("--dry-run")[1].output
+
+    plan("web: migrate")
+    find("--budget", "40s")
+    assert "would be continued" in plan("web: migrate")
+    assert "the setup changed" in plan("web: seed")
+    assert "the setup changed" in plan()
