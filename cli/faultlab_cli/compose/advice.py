@@ -81,6 +81,6 @@ def explain_server_errors(pods: Pods, front: str, errors: Mapping[str, int], *, 
     name = [*unmigrated, *logged, front][0]
     quote = f"logged: {pods.quote([logged[name]]).strip()}" if logged else "logged no error."
     sentences = [f"{names} got status {statuses}, and {name} {quote}"]
-    if unmigrated or not (logged or has_setup):
+    if not has_setup and (unmigrated or not logged):
         sentences.append(explain_missing_tables(pods, name))
     return sentences

@@ -161,7 +161,7 @@ class Copy:
             for note in self.translation.list_notes():
                 if note not in planned:  # It comes from an image.
                     self._print(note)
-            pods = Pods(kube, namespace, self.translation, is_embedded=target.is_embedded)
+            pods = Pods(kube, namespace, self.translation)
             self._startup = Startup(pods, self.setup, console)
             with self._explain_failure():
                 self._startup.run()

@@ -1,6 +1,5 @@
 """Decides when a starting service has failed, and is not merely slow or waiting for its database."""
 
-import re
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -52,9 +51,8 @@ class Circumstances:
 class FailureDetector:
     """Follows one container of a pod."""
 
-    def __init__(self, pods: Pods, service: str) -> None:
+    def __init__(self, pods: Pods) -> None:
         self._pods = pods
-        self._service = pods.translation.project.services[service]
         self._excused_restarts = -1
         self._next_reading = 0.0
         self.stuck_since: float | None = None
@@ -73,7 +71,7 @@ class FailureDetector:
         self._next_reading = time.monotonic() + LOG_INTERVAL_S
         # While a container waits for its restart, its log is that of the run that failed.
         log = self._pods.read_log(pod, status["name"])
-        failure = self._examine_running(pod, log) if "running" in state else None
+        failure = _examine_running(log) if "running" in state else None
         if failure:
             self.stuck_since = self.stuck_since or time.monotonic()
             return failure if time.monotonic() - self.stuck_since >= STUCK_S else None
@@ -86,23 +84,13 @@ class FailureDetector:
             return Failure("keeps running out of memory" if reason == "OOMKilled" else "keeps exiting", log)
         return None
 
-    def _examine_running(self, pod: Document, log: list[str]) -> Failure | None:
-        if symptoms.is_looping(log):
-            return Failure("keeps repeating a step that fails", log)
-        if symptoms.has_crashed(log):
-            return Failure("has crashed, and only its reloader runs", log, not symptoms.lacks_code(log))
-        check = self._service.get("healthcheck", {})
-        # A check such as `curl … || wget …` may pass without its first program. On a cluster, a service may
-        # be installing that program.
-        if (
-            check
-            and self._pods.is_embedded
-            and not re.search(r"\|\|(?! *exit)", " ".join(check.get("test") or ()))
-        ):
-            warnings = self._pods.list_warnings(pod)[-1:]
-            if symptoms.has_symptom(warnings, symptoms.MISSING_PROGRAM):
-                return Failure("lacks the program of its health check", warnings)
-        return None
+
+def _examine_running(log: list[str]) -> Failure | None:
+    if symptoms.is_looping(log):
+        return Failure("keeps repeating a step that fails", log)
+    if symptoms.has_crashed(log):
+        return Failure("has crashed, and only its reloader runs", log, not symptoms.lacks_code(log))
+    return None
 
 
 def _choose_max_restarts(log: Sequence[str], circumstances: Circumstances) -> int:

@@ -32,8 +32,7 @@ class Outcome(NamedTuple):
 class Pods:
     """The pods of a copy. Text from them has secrets until it has gone through `quote`. Raises CliError."""
 
-    def __init__(self, kube: Kube, namespace: str, translation: Translation, *, is_embedded: bool) -> None:
-        self.is_embedded = is_embedded
+    def __init__(self, kube: Kube, namespace: str, translation: Translation) -> None:
         self.kube = kube
         self.namespace = namespace
         self.translation = translation

@@ -1,5 +1,6 @@
 """`--setup`: runs migrations and seeds in a copy, and proposes such a command where one is missing."""
 
+import re
 import shlex
 import time
 from collections.abc import Collection, Sequence
@@ -22,7 +23,7 @@ PROPOSAL_TIMEOUT_S: Final = 20
 EXIT_DELAY_S: Final = 2
 """How long a container's exit may take to show in its pod's status."""
 _PRINT_MIGRATIONS: Final = r"""
-for file in manage.py alembic.ini */manage.py */alembic.ini; do test -f "$file" && break; done || exit
+for file in $named manage.py alembic.ini */manage.py */alembic.ini; do test -f "$file" && break; done || exit
 folder=$(dirname "$file")
 test "$folder" = . || prefix="cd $folder && "
 if ! command -v alembic >/dev/null && ! command -v django-admin >/dev/null; then
@@ -81,7 +82,10 @@ def run_step(pods: Pods, step: SetupStep, timeout_s: float = STEP_TIMEOUT_S) -> 
 
 def propose_setup(pods: Pods, service: str) -> list[str]:
     """Returns the options of which one should migrate the service's database; none without a known tool."""
-    outcome = run_step(pods, SetupStep(service, _PRINT_MIGRATIONS), PROPOSAL_TIMEOUT_S)
+    # The command may run a mounted copy of the code, with another SQLite file than the image's.
+    command = " ".join(pods.translation.project.services[service].get("command") or ())
+    named = " ".join(re.findall(r"[\w./-]*/manage\.py", command))
+    outcome = run_step(pods, SetupStep(service, f"named='{named}'{_PRINT_MIGRATIONS}"), PROPOSAL_TIMEOUT_S)
     commands = outcome.lines[:5] if outcome.exit_code == 0 else []
     return [shlex.join(["--setup", str(SetupStep(service, command))]) for command in commands]
 

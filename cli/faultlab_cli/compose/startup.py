@@ -96,7 +96,7 @@ class Startup:
             elif time.monotonic() > report_at:
                 report_at = deadline
                 for name in sorted(self._created - self._ready):
-                    self._print(f"Still waiting for {name}{self.pods.quote(self._describe(name)[-3:])}")
+                    self._print(f"Still waiting for {name}{self.pods.quote(self._describe(name, 3))}")
                 self._set_up_early()
             for name in waiting:
                 if name not in self._created and self._can_start(name):
@@ -216,7 +216,7 @@ class Startup:
         if workload["kind"] == "Job":
             self.ended.add(name)
         elif may_exit(self.translation.project.services[name]):
-            self._print(f"{name} has ended, and stays stopped.{self.pods.quote(self._describe(name)[-3:])}")
+            self._print(f"{name} has ended, and stays stopped.{self.pods.quote(self._describe(name, 3))}")
             self.kube.delete(f"/apis/apps/v1/namespaces/{self.namespace}/deployments/{to_label(name)}")
             self.ended.add(name)
 
@@ -240,7 +240,7 @@ class Startup:
         unfinished = [init for init in status.get("initContainerStatuses", ()) if not init.get("ready")]
         for container in (*unfinished, *status.get("containerStatuses", ())):
             key = (pod["metadata"]["uid"], container["name"])
-            detector = self._detectors.setdefault(key, FailureDetector(self.pods, name))
+            detector = self._detectors.setdefault(key, FailureDetector(self.pods))
             if failure := detector.examine(pod, container, circumstances):
                 return failure
             if detector.stuck_since:
@@ -292,10 +292,10 @@ class Startup:
         """Returns an error with the last warnings and log lines of the service."""
         return StartError(self.pods, name, problem, self._describe(name))
 
-    def _describe(self, name: str) -> list[str]:
+    def _describe(self, name: str, count: int = TAIL_LINES) -> list[str]:
         """Returns the last warnings and log lines of the service."""
         for pod in self.pods.list_by_service(name):
-            return self.pods.list_warnings(pod) + self.pods.read_log(pod, to_label(name))[-TAIL_LINES:]
+            return self.pods.list_warnings(pod) + self.pods.read_log(pod, to_label(name))[-count:]
         return []
 
     def _print(self, text: str) -> None:

@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import subprocess
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -340,6 +341,33 @@ def test_a_server_error_is_explained_by_the_service_that_logged_it(cluster: Clus
     find(web=WEB, api={"image": "api", "restart": "always", "environment": {"DB_PASSWORD": "canary123"}})
     assert 'api logged: Error: relation "__MASKED__" does not exist' in notes[0]
     assert "--setup 'api: alembic upgrade head'" in notes[1]
+
+
+@pytest.mark.parametrize(
+    ("files", "command", "proposal"),
+    [
+        (["manage.py"], [], "python manage.py migrate"),
+        (["manage.py", "a/b/manage.py"], ["python", "a/b/manage.py"], "cd a/b && python manage.py migrate"),
+        (["src/alembic.ini"], [], "cd src && alembic upgrade head"),
+        ([], [], "COMMAND"),
+    ],
+)
+def test_the_proposed_setup_suits_the_containers_files(
+    cluster, monkeypatch, files, command, proposal
+) -> None:
+    def run_script(_pods: Pods, _pod: dict, script: str, _timeout_s: float) -> Outcome:
+        process = subprocess.run(
+            ["sh", "-c", f"alembic() {{ :; }}; {script}"], capture_output=True, text=True
+        )
+        return Outcome(process.returncode, process.stdout.splitlines())
+
+    for file in map(Path, files):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+    monkeypatch.setattr(Pods, "run_script", run_script)
+    cluster.restarts["web"] = 0
+    cluster.logs["web"] = "no such table: jars"
+    assert f"--setup 'web: {proposal}'" in find(web=WEB | {"command": command})
 
 
 def test_a_file_that_was_not_copied_is_named_with_its_remedy(cluster: Cluster) -> None:
