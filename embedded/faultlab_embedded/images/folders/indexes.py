@@ -186,12 +186,14 @@ def find_in_project_file(name: str, text: str) -> Sequence[str]:
     return [str(value) for value in values if value]
 
 
-def find_only_index(lock_name: str, text: str) -> str:
-    """Returns the index of all packages in a uv.lock or poetry.lock, or "". Raises ValueError."""
+def find_only_private_index(lock_name: str, text: str) -> str | None:
+    """Returns the index of all packages in a uv.lock or poetry.lock, unless it is PyPI. Raises ValueError."""
     addresses = find_in_project_file(lock_name, text)
     # Poetry names no source for a package from PyPI.
     is_complete = lock_name == "uv.lock" or len(addresses) == text.count("[[package]]")
-    return addresses[0] if is_complete and len(set(addresses)) == 1 else ""
+    if is_complete and len(set(addresses)) == 1 and is_remote(addresses[0]) and not PYPI.match(addresses[0]):
+        return addresses[0]
+    return None
 
 
 def has_uv_sources(pyproject: str) -> bool:

@@ -33,8 +33,6 @@ _DROPPED_FLAGS = re.compile(
     r"|break-system-packages|disable-pip-version-check|no-warn-[a-z-]+|force-reinstall|ignore-installed)"
 )
 """Flags that, like `_DROPPED_OPTIONS`, say where and how to install rather than what."""
-_TOOLS = ("uv", "poetry", "poetry-plugin-export")
-"""Packages that are not installed for their own sake, since containers have stand-ins for their commands."""
 _REPLACING_FLAGS = re.compile(r"-[qv]*U[qv]*|-I|--(upgrade|force-reinstall|ignore-installed)")
 
 
@@ -98,12 +96,12 @@ def add_project_install(
     requirements: Sequence[Option],
     export: Export | None,
     *,
-    lock_name: str,
+    lock_name: str | None,
     is_editable: bool,
 ) -> None:
     """Adds an install of `requirements` and the output of `export`, for the project in `directory`.
 
-    `lock_name` is its lock file, or "" if it has none. Raises OSError and ValueError.
+    `lock_name` is its lock file, if it has one. Raises OSError and ValueError.
     """
     shell = replace(shell, directory=directory)
     command = _InstallCommand(shell, partial(find_matching, shell.files), [])
@@ -115,10 +113,11 @@ def add_project_install(
             "an extra index, which pip would also ask for the project's private packages"
         )
     if lock_name:
-        only_index = indexes.find_only_index(lock_name, shell.read(shell.resolve_path(lock_name)) or "")
-        is_private = indexes.is_remote(only_index) and not indexes.PYPI.match(only_index)
+        only_index = indexes.find_only_private_index(
+            lock_name, shell.read(shell.resolve_path(lock_name)) or ""
+        )
         # A setting for the same index may have its login.
-        if is_private and not indexes.is_among(indexes.normalize_address(only_index), main):
+        if only_index and not indexes.is_among(indexes.normalize_address(only_index), main):
             main = [only_index]
         command.options.append(("--no-deps", ""))
     elif _has_uv_sources(shell.read(shell.resolve_path("pyproject.toml")) or ""):
@@ -187,8 +186,6 @@ class _InstallCommand:
 
         Returns False if it cannot be found.
         """
-        if not is_local(option, value) and parse_package_name(value) in _TOOLS:
-            return True
         values = self._find_local_paths(option, value) if is_local(option, value) else [value]
         if not values and (option in FILE_OPTIONS or not self._shell.stage.installs):
             return self._shell.stage.exports_requirements  # The export stands for this install.

@@ -16,13 +16,14 @@ from faultlab_embedded.images.folders.files import get_subtree, to_absolute
 from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.requirements import parse_package_name
 from faultlab_embedded.images.folders.shell import Shell
-from faultlab_embedded.images.folders.stage import EXPORTED, Export
+from faultlab_embedded.images.folders.stage import EXPORTED, Export, Stage
 
 COMMAND = re.compile(
     r"(?P<tool>uv|poetry)(?: -\S+)* (?P<action>sync|install|export|pip(?= .* (?:\./)?pyproject\.toml))(?!\S)"
 )
 """Matches the commands that `add_install` applies."""
 IN_PROJECT = "POETRY_VIRTUALENVS_IN_PROJECT"
+_TOOLS = frozenset(("pip", "uv", "poetry", "poetry-plugin-export"))
 _UV_SELECTION = re.compile(
     r"--((no-)?extra|(no-|only-)?(dev|group)|all-(extras|groups|packages)|package|no-default-groups"
     r"|no-editable|no-emit-(project|workspace|local|package))"
@@ -32,6 +33,7 @@ _WITH_VALUE = re.compile(
     r"--((no-)?extras?|[a-z-]*(group|package)|with|without|only|project|directory)|-[ECP]"
 )
 _ALIASES = {
+    "--without": "--no-group",
     "-E": "--extra",
     "--extras": "--extra",
     "-C": "--project",
@@ -64,6 +66,10 @@ class _Project(NamedTuple):
         """Returns the values at a dotted key of pyproject.toml, with lists flattened."""
         return list(indexes.iter_values_at(self.document, key.split(".")))
 
+    def get_text(self, key: str) -> str:
+        """Returns the string at a dotted key of pyproject.toml, or ""."""
+        return "".join(map(str, self.get(key)))
+
     def get_option(self, name: str) -> list[str]:
         """Returns all values of an option. A flag that is given has the one value ""."""
         return [value for option, value in self.options if option == name]
@@ -71,9 +77,7 @@ class _Project(NamedTuple):
     @property
     def name(self) -> str:
         """The normalized name of the project's package."""
-        return parse_package_name(
-            "".join(map(str, (self.get("project.name") or self.get("tool.poetry.name"))))
-        )
+        return parse_package_name(self.get_text("project.name") or self.get_text("tool.poetry.name"))
 
 
 def add_install(shell: Shell, command: re.Match[str], arguments: Sequence[str]) -> bool:
@@ -93,11 +97,13 @@ def add_install(shell: Shell, command: re.Match[str], arguments: Sequence[str]) 
         project = _Project(directory, tomllib.loads(text), options)
     except ValueError as error:
         raise ValueError(f"pyproject.toml is not valid TOML: {error}") from error
-    root = "" if action == "pip" else _find_upwards(shell, directory, f"{tool}.lock")
+    root = None if action == "pip" else _find_upwards(shell, directory, f"{tool}.lock")
     if action == "pip":
-        options += [("--no-dev", ""), ("--no-emit-project", "")]
+        options += [("--no-group", "dev"), ("--no-emit-project", "")]
     elif tool == "uv" and shell.variables.get("UV_NO_DEV") in ("1", "true"):
         options.append(("--no-dev", ""))
+    if project.get_option("--no-dev") and (tool == "poetry" or not root):
+        options.append(("--no-group", "dev"))
     if tool == "poetry":
         export, requirements = _plan_poetry(
             shell, project, is_locked=bool(root), is_export=action == "export"
@@ -111,7 +117,7 @@ def add_install(shell: Shell, command: re.Match[str], arguments: Sequence[str]) 
         root or directory,
         requirements,
         export,
-        lock_name=f"{tool}.lock" if root else "",
+        lock_name=f"{tool}.lock" if root else None,
         is_editable=not project.get_option("--no-editable") and not _PATH_DEPENDENCY.search(text),
     )
     if action in ("export", "pip"):
@@ -120,10 +126,20 @@ def add_install(shell: Shell, command: re.Match[str], arguments: Sequence[str]) 
         path = to_absolute(root or directory, shell.variables.get("UV_PROJECT_ENVIRONMENT", ".venv"))
         if path not in ("/usr", "/usr/local"):
             shell.stage.add_environment(path)
-    oldest = re.match(r"[>=~^]+\s*3\.(\d+)", str(project.get("project.requires-python")).strip("['"))
+    oldest = re.match(r"[>=~^]+\s*3\.(\d+)", project.get_text("project.requires-python"))
     if oldest and not shell.stage.python and int(oldest[1]) > sys.version_info.minor:
         shell.stage.python = f"3.{oldest[1]}"  # uv would download it.
     return True
+
+
+def drop_installs_of_tools(stage: Stage) -> None:
+    """Removes `pip install uv` and `pip install poetry`, if pip does the work of those tools."""
+    if any(install.replaces_tool for install in stage.installs):
+        stage.installs = [
+            install
+            for install in stage.installs
+            if not _TOOLS.issuperset(map(parse_package_name, install.arguments))
+        ]
 
 
 def _pair_options(arguments: Sequence[str]) -> list[Option]:
@@ -144,12 +160,12 @@ def _pair_options(arguments: Sequence[str]) -> list[Option]:
     return options
 
 
-def _find_upwards(shell: Shell, directory: str, name: str) -> str:
-    """Returns the nearest directory at or above `directory` that has the file, or ""."""
+def _find_upwards(shell: Shell, directory: str, name: str) -> str | None:
+    """Returns the nearest directory at or above `directory` that has the file."""
     files = shell.files
     while not files.get(to_absolute(directory, name)):
         if directory == "/":
-            return ""
+            return None
         directory = posixpath.dirname(directory)
     return directory
 
@@ -179,12 +195,13 @@ def _read_requirements(project: _Project) -> list[Option]:
         groups += project.get("tool.uv.default-groups") or ["dev"]
     if project.get_option("--all-groups") or "all" in groups:
         groups = ["*"]
-    omitted = project.get_option("--no-group") + ["dev" for _ in project.get_option("--no-dev")]
     keys = ["project.dependencies", *(f"project.optional-dependencies.{extra}" for extra in extras)]
     for group in groups:
-        if group not in omitted:
-            keys.append(f"dependency-groups.{group}")
-            keys += ["tool.uv.dev-dependencies"] if group == "dev" else []
+        if group in project.get_option("--no-group"):
+            continue
+        keys.append(f"dependency-groups.{group}")
+        if group == "dev":
+            keys.append("tool.uv.dev-dependencies")
     requirements: list[Option] = []
     for key in keys:  # The list grows while it is read.
         for entry in project.get(key):
@@ -212,11 +229,12 @@ def _plan_poetry(
     """Returns the export of a Poetry project's dependencies, and the project itself if Poetry installs it."""
     groups = ["main", *project.get_option("--with")]
     if not is_export or project.get_option("--dev"):
-        groups += ["dev" for _ in project.get("tool.poetry.dev-dependencies")]
+        if project.get("tool.poetry.dev-dependencies"):
+            groups.append("dev")
         for table in project.get("tool.poetry.group") + project.get("dependency-groups"):
             names = table if isinstance(table, dict) else ()
             groups += [name for name in names if project.get(f"tool.poetry.group.{name}.optional") != [True]]
-    omitted = project.get_option("--without") + ["dev" for _ in project.get_option("--no-dev")]
+    omitted = project.get_option("--no-group")
     chosen = ",".join(project.get_option("--only") or [name for name in groups if name not in omitted])
     extras = project.get_option("--extra")
     has_all_extras = bool(project.get_option("--all-extras"))

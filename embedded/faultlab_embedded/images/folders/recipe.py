@@ -21,6 +21,7 @@ from faultlab_embedded.images.folders import (
     indexes,
     installs,
     missing_arguments,
+    projects,
 )
 from faultlab_embedded.images.folders.dockerfile import Instruction
 from faultlab_embedded.images.folders.files import (
@@ -228,6 +229,7 @@ class _DockerfileInterpreter:
         if target and target.lower() not in self.stages:
             raise ValueError(f"it has no stage named {target}")
         self._add_missing_packages(has_dockerfile=has_dockerfile)
+        projects.drop_installs_of_tools(stage)
         stage.skipped += [SkippedStep("RUN pip uninstall", line) for line in stage.uninstalls.values()]
         ignored = [name for name in self._build_args if name not in self._declared]
         unused = [

@@ -64,6 +64,7 @@ def get_export(stage: Stage) -> tuple[str, ...]:
         ("uv sync --no-dev --no-editable", BUILT, "a>=1 ."),
         ("uv sync --no-dev --no-install-project", BUILT, "a>=1"),
         ("uv pip install --system -r pyproject.toml", BUILT, "a>=1"),
+        ("pip install uv", PROJECT, "uv"),
         ("python setup.py install", "", "./."),
         ("python3 setup.py develop", "", "-e ./."),
     ],
@@ -285,7 +286,7 @@ def run(script: str, folder: Path) -> subprocess.CompletedProcess[str]:
 )
 def test_the_stand_ins_run_the_command(tmp_path: Path, script: str) -> None:
     (tmp_path / "shop.py").write_text("import sys; print(*sys.argv[1:])")
-    (tmp_path / ".env").write_text("A='a -b'")
+    (tmp_path / ".env").write_text("# a=b\nPATH=/none\nB=b; echo leaked\nexport A='a -b' # c")
     assert run(script, tmp_path).stdout == "a -b\n"
 
 
