@@ -96,8 +96,8 @@ class Trial:
         self._logins = (
             list_logins(document) if allows_writes and not has_credential(headers, document) else []
         )
-        self.login_problem = ""
-        """The step at which the sign-up or the login failed, with its masked response; empty if none did."""
+        self.login_problem: str | None = None
+        """The step at which the sign-up or the login failed, with its masked response; None if none did."""
         self._secrets = [*secrets, *(value.rpartition(" ")[2] for value in headers.values())]
         self._advises_header = True
         """Whether a 401 or a 403 is best solved by --header, and not by repairing the sign-up."""
@@ -201,7 +201,7 @@ class Trial:
             elif not refused or any(client.send(call).is_success for call in refused):
                 self.login = login
                 self._client = client
-                self.login_problem = ""
+                self.login_problem = None
                 self._advises_header = True
                 return
             elif not self.login:

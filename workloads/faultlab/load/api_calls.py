@@ -161,7 +161,9 @@ class Client:
         target = build_path(call, ids) + (f"?{encode_form(params)}" if params else "")
         body, headers = encode_body(value, form)
         headers |= self.fill(call.headers or {}, unique) | self.headers
-        headers = dict({name.lower(): (name, text) for name, text in headers.items()}.values())
+        # Names ignore case, and httpx would send both spellings. The user's header comes last, and so wins.
+        by_name = {name.lower(): (name, text) for name, text in headers.items()}
+        headers = dict(by_name.values())
         response = self.request(method, target, name=route, headers=headers, data=body)
         if 200 <= response.status_code < 300:
             fields = read_fields(response) | {f"path:{index}": value for index, value in enumerate(ids)}
