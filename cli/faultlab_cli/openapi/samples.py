@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Any, Final
 
-from faultlab.load.api_calls import Call, Id, format_value
+from faultlab.load.api_calls import Call, Id
 from faultlab_cli.openapi.document import (
     MALFORMED,
     PARAMETER,
@@ -29,8 +29,7 @@ EMAIL: Final = f"{UNIQUE}@faultlab.example"
 """RFC 2606 reserves this domain. Validators refuse the other reserved ones, such as `.invalid`."""
 _JSON: Final = "application/json"
 _MEDIA_TYPE: Final = re.compile(r"(?a)[\w.+*-]+/[\w.+*-]*(json|urlencoded|\*)[ -~]{0,100}")
-_SEPARATORS: Final = {"spaceDelimited": " ", "ssv": " ", "pipeDelimited": "|", "pipes": "|", "tsv": "\t"}
-ID_WORDS: Final = ("id", "ids", "uid", "uuid", "guid", "pk")
+_ID_WORDS: Final = ("id", "ids", "uid", "uuid", "guid", "pk")
 _REFERENCE: Final = re.compile("from|to|source|target|owner|parent|account|user|sku|ref|path|filename|phone")
 _KEY_SUFFIX: Final = re.compile(r"(?<!\.)(ids?|number|code|key|slug|name)$", re.I)
 """The example of a field such as `userid` or `account_number` may identify somebody's object."""
@@ -47,8 +46,6 @@ _FORMATS: Final = {
     "int64": "1",
     "duration": "PT1S",
     "byte": "eA==",
-    "ipv4": "192.0.2.1",  # Both addresses are reserved for documentation.
-    "ipv6": "2001:db8::1",
 }
 _TYPES: Final = {dict: "object", list: "array", bool: "boolean", int: "integer", float: "number"}
 
@@ -61,24 +58,14 @@ class Fields(Enum):
     ALL_IF_NONE_REQUIRED = auto()  # Object by object, because optional parts may exclude each other.
 
 
-def _apply_style(parameter: Mapping[str, Any], value: Any) -> dict[str, Any]:
-    """Returns the fields of a query or a form that stand for a parameter's value, in its style."""
+def _spread(parameter: Mapping[str, Any], value: Any) -> dict[str, Any]:
+    """Returns the fields that stand for a parameter's value. An object has one for each of its properties."""
     name = str(parameter["name"])
-    if "content" in parameter or not isinstance(value, dict | list):
+    if not isinstance(value, dict):
         return {name: value}
-    # Swagger 2 has the type in the parameter itself, and joins a list by default.
-    style = parameter.get("style") or parameter.get(
-        "collectionFormat", "csv" if "type" in parameter else "form"
-    )
-    if isinstance(value, dict):
-        if style == "deepObject":
-            return {f"{name}[{field}]": item for field, item in value.items()}
-        if parameter.get("explode", True):
-            return value
-        value = [part for pair in value.items() for part in pair]
-    if parameter.get("explode", style in ("form", "multi")) or any(isinstance(item, Id) for item in value):
-        return {name: value}
-    return {name: _SEPARATORS.get(style, ",").join(map(format_value, value))}
+    if parameter.get("style") == "deepObject":
+        return {f"{name}[{field}]": item for field, item in value.items()}
+    return value
 
 
 class Sampler:
@@ -131,13 +118,10 @@ class Sampler:
                 if re.fullmatch("(?ai)(x-)?(idempotency-key|request-id)", name):
                     values[place][name] = "{uuid}"
             elif place in values and parameter.get("required") and not (place == "path" and self._is_write):
-                holder = next(iter(parameter.get("content", {}).values()), parameter)
-                value = self._sample(holder.get("schema", holder), name, self._get_example(holder))
+                value = self._sample(parameter.get("schema", parameter), name, self._get_example(parameter))
                 if self._is_forbidden(str(value)) or value in (".", ".."):
                     raise LeftOut(Reason.UNSAFE)
-                values[place] |= _apply_style(
-                    parameter | {"explode": False} if place == "path" else parameter, value
-                )
+                values[place] |= _spread(parameter, value)
         ids = tuple(values["path"].get(name, UNIQUE) for name in PARAMETER.findall(operation.path))
         call = Call(
             operation.name,
@@ -187,13 +171,8 @@ class Sampler:
             schema["required"] = {*part.get("required", ()), *schema.get("required", ())}
         return schema
 
-    def _sample(
-        self, node: Any, name: str, example: Any, parents: tuple[Any, ...] = (), position: int = 0
-    ) -> Any:
-        """Returns a value for the field of this name, or None where a schema contains itself.
-
-        `position` is the value's place in a list whose items must differ.
-        """
+    def _sample(self, node: Any, name: str, example: Any, parents: tuple[Any, ...] = ()) -> Any:
+        """Returns a value for the field of this name, or None where a schema contains itself."""
         if len(parents) > MAX_DEPTH or (node and node in parents):
             return None
         schema = self._merge(node)
@@ -217,7 +196,7 @@ class Sampler:
             and not choices
             and schema.get("format") not in ("date", "date-time", "email")
         ):
-            noun = extract_noun("".join(word for word in split_words(name) if word not in ID_WORDS))
+            noun = extract_noun("".join(word for word in split_words(name) if word not in _ID_WORDS))
             if noun in self._own_ids:
                 return self._own_ids[noun]
             if kind in ("integer", "number"):
@@ -227,16 +206,14 @@ class Sampler:
             return choose_valid(schema, [*list_texts(schema, must_be_new=True), "{uuid}"])
         if kind in ("integer", "number"):
             given = [value for value in examples if type(value) in (int, float) and math.isfinite(value)]
-            return choose_valid(
-                schema, [*given, *list_numbers(schema, is_integer=kind == "integer")], position
-            )
+            return choose_valid(schema, [*given, *list_numbers(schema, is_integer=kind == "integer")])
         if not choices and "password" in (*split_words(name), schema.get("format")):
             self.has_password = True
             return "{password}"
         texts = self._list_texts(schema, name, str(example or "")[:MAX_TEXT_LENGTH], is_fixed=bool(choices))
         for choice in choices[:MAX_SCHEMAS]:
             texts += self._list_texts(schema, name, str(choice), is_fixed=True)
-        text: str = choose_valid(schema, texts, position)
+        text: str = choose_valid(schema, texts)
         if self._is_forbidden(text):  # Such as a job of the type `purge_all`.
             raise LeftOut(Reason.UNSAFE)
         return text
@@ -245,23 +222,17 @@ class Sampler:
         self, schema: Mapping[str, Any], name: str, example: list[Any], parents: tuple[Any, ...]
     ) -> list[Any]:
         """Returns a list with one item, or with as many as the schema requires."""
-        nodes = schema.get("prefixItems") or []
-        fewest = max(int(schema.get("minItems", 0)), len(nodes))
-        items = []
-        for index in range(min(fewest or 1, int(schema.get("maxItems", MAX_SCHEMAS)))):
-            node = nodes[index] if index < len(nodes) else schema.get("items")
-            given = example[index] if index < len(example) else None
-            try:
-                # A bare list may hold ids.
-                items.append(
-                    self._sample(
-                        node, name or "ids", given, parents, index if schema.get("uniqueItems") else 0
-                    )
-                )
-            except LeftOut as error:
-                # A parent is created with no children, as long as each child needs its parent first.
-                if fewest or not name or error.reason is not Reason.NO_ID:
-                    raise
+        fewest = int(schema.get("minItems", 0))
+        first = example[0] if example else None
+        try:
+            # A bare list may hold ids.
+            items = [
+                self._sample(schema.get("items"), name or "ids", first, parents) for _ in range(fewest or 1)
+            ]
+        except LeftOut as error:
+            if fewest or not name or error.reason is not Reason.NO_ID:
+                raise
+            return []  # A parent is created without children, since each child may need its parent first.
         return [item for item in items if item is not None]
 
     def _is_id(self, name: str) -> bool:
@@ -271,7 +242,7 @@ class Sampler:
         if not words or _FREE_TEXT.fullmatch(name) or words[-1] in ("email", "url", "password"):
             return False
         return (
-            words[-1] in ID_WORDS
+            words[-1] in _ID_WORDS
             or bool(_REFERENCE.fullmatch(words[-1]) or words[0] == "phone")
             or name in document.path_parameters
             or extract_noun(words[-1]) in document.nouns
@@ -305,8 +276,8 @@ class Sampler:
             return [f"https://{UNIQUE}.invalid"]
         if "@" in example or words & {"email", "emails", "mail", "idn-email", "addresses", "recipients"}:
             return [EMAIL, "{unique:6}@x.example"]
-        if format_name in ("ipv4", "ipv6"):
-            return [_FORMATS[format_name]]
+        if format_name == "ipv4":
+            return ["192.0.2.1"]  # Reserved for documentation.
         if words & {"host", "hostname", "domain", "server", "addr", "ip", "ipv4", "ipv6"} or (
             not is_fixed and re.fullmatch(r"([\w.-]+\.[a-z]{2,}|\d+(\.\d+){3})(:\d+)?(/.*)?", example)
         ):

@@ -43,23 +43,15 @@ def _matches(pattern: str, text: str) -> bool:
     return True
 
 
-def choose_valid(schema: Mapping[str, Any], candidates: Iterable[Any], position: int = 0) -> Any:
-    """Returns the first candidate that satisfies the schema once its placeholders are filled. Raises LeftOut.
-
-    A later `position` gives another candidate, as long as there are enough.
-    """
+def choose_valid(schema: Mapping[str, Any], candidates: Iterable[Any]) -> Any:
+    """Returns the first candidate that, once filled in, satisfies the schema. Raises LeftOut."""
     validator = jsonschema.Draft202012Validator(_read_constraints(schema))
     client = Client(print, [], {})  # It only fills placeholders.
-    valid = []
-    for candidate in dict.fromkeys(candidates):
+    for candidate in candidates:
         value = client.fill(candidate, "fl0a1b2c3d4e")
         if validator.is_valid(value) and _matches(schema.get("pattern") or "", str(value)):
-            valid.append(candidate)
-        if len(valid) > position:
-            break
-    if not valid:
-        raise LeftOut(Reason.NO_SAMPLE)
-    return valid[-1]
+            return candidate
+    raise LeftOut(Reason.NO_SAMPLE)
 
 
 def list_numbers(schema: Mapping[str, Any], *, is_integer: bool) -> Iterator[float]:
@@ -68,7 +60,7 @@ def list_numbers(schema: Mapping[str, Any], *, is_integer: bool) -> Iterator[flo
     low = constraints.get("exclusiveMinimum", constraints.get("minimum", 0))
     high = constraints.get("exclusiveMaximum", constraints.get("maximum", low))
     step = constraints.get("multipleOf", 1)
-    numbers = [1, *(step * (math.ceil(max(low, 0) / step) + count) for count in range(10))]
+    numbers = [1, *(step * (math.ceil(max(low, 0) / step) + count) for count in range(2))]
     numbers += [step * (math.floor(high / step) - count) for count in range(2)]
     for number in sorted([*numbers, (low + high) / 2], key=lambda number: number == 0):
         if number == int(number):

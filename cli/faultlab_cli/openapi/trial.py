@@ -4,7 +4,6 @@ The result has no id or account of the trial. It only says which response suppli
 """
 
 import contextlib
-import difflib
 import re
 import shlex
 import time
@@ -17,11 +16,11 @@ from faultlab.load.api_calls import USER_NAME, Call, Client, Id, Login, build_pa
 from faultlab.masking import Masker
 from faultlab.text import format_count, join_names
 from faultlab_cli.errors import CliError
-from faultlab_cli.openapi.document import PARAMETER, ApiDocument, Operation, extract_noun, split_words
+from faultlab_cli.openapi.document import PARAMETER, ApiDocument, Operation, extract_noun
 from faultlab_cli.openapi.ids import guess_ids, is_declared_id
 from faultlab_cli.openapi.login import has_credential, list_logins
 from faultlab_cli.openapi.safety import LeftOut, Reason, describe_left_out, find_objection
-from faultlab_cli.openapi.samples import ID_WORDS, Fields, Sampler
+from faultlab_cli.openapi.samples import Fields, Sampler
 from faultlab_cli.openapi.scalars import UNIQUE
 from faultlab_cli.openapi.service import Service
 from faultlab_cli.terminal.escaping import escape_to_one_line
@@ -69,11 +68,9 @@ class Trial:
         posts = [operation.name for operation in document.operations if operation.method == "POST"]
         for name in actions:
             if name not in posts:
-                closest = "".join(
-                    f", such as '{post}'" for post in difflib.get_close_matches(name, posts, 1, 0)
-                )
+                problem = f"--send {name[:100]}: expected a POST of {document.source}"
                 raise CliError(
-                    escape_to_one_line(f"--send {name[:100]}: expected a POST of {document.source}{closest}")
+                    escape_to_one_line(f"{problem} ({join_names(posts, limit=20) or 'it has none'})")
                 )
         # Parents come before their children. A read comes before the writes beside it, because it must also
         # work on an empty copy.
@@ -250,7 +247,13 @@ class Trial:
             ):
                 ids = (*ids[:-1], Id(source, name))
         own_ids = {extract_noun(item): own[0] for item, own in self._own.items() if len(own) == 1}
-        values = ids or self._find_ids_by_name(operation, own_ids)
+        values: tuple[Id | str, ...] | None = ids
+        # An update or an action could rename or lock the account, which all users of the load share.
+        may_use_account = (
+            self.login and operation.method in ("GET", "POST") and operation.name not in self._actions
+        )
+        if may_use_account and not ids and USER_NAME.fullmatch(",".join(PARAMETER.findall(operation.path))):
+            values = ("{account}",)
         if operation.item and not values and operation.name not in self._sampled:
             raise LeftOut(Reason.NO_ID)
         allows_actions = self._is_isolated or operation.name in self._named_actions
@@ -278,22 +281,6 @@ class Trial:
                 self.calls.append(call)
                 self.left_out.pop(call.name, None)
                 return
-
-    def _find_ids_by_name(self, operation: Operation, own_ids: Mapping[str, Id]) -> tuple[Id | str, ...]:
-        """Returns the path's values if each parameter names the load's account or one of its own objects."""
-        values: list[Id | str] = []
-        for name in PARAMETER.findall(operation.path):
-            *words, last = split_words(name) or [""]
-            noun = extract_noun("".join(words))  # Such as `book` in /reviews/{book_uid}.
-            # An update or an action could rename or lock the account, which all users of the load share.
-            may_use_account = operation.method in ("GET", "POST") and operation.name not in self._actions
-            if self.login and USER_NAME.fullmatch(name) and may_use_account:
-                values.append("{account}")
-            elif noun and noun in own_ids and last in ID_WORDS:
-                values.append(own_ids[noun])
-            else:
-                return ()
-        return tuple(values)
 
     def _list_guesses(self, source: Operation) -> Iterator[tuple[str, tuple[Id, ...]]]:
         """Yields each route that may identify the source's objects, with each guess at its ids."""

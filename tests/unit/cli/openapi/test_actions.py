@@ -54,7 +54,7 @@ def test_elsewhere_only_a_named_one_is_sent_and_the_others_are_proposed(api):
 
 
 def test_a_name_that_the_document_lacks_is_refused(api):
-    with pytest.raises(CliError, match="such as 'POST /checkout'"):
+    with pytest.raises(CliError, match=r"expected a POST.*POST /checkout"):
         run_trial(api, actions=["POST /check-out"])
 
 

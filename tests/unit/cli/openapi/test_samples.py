@@ -14,7 +14,7 @@ from faultlab_cli.openapi.safety import LeftOut, Reason
 from faultlab_cli.openapi.service import Service
 from faultlab_kube import parsing
 
-from tests.unit.cli.openapi.notes import TEXT, taking
+from tests.unit.cli.openapi.notes import taking
 from tests.unit.cli.openapi.test_document import build_call
 
 NUMBERS = {"type": "array", "items": {"type": "integer"}}
@@ -42,8 +42,7 @@ def send(call):
         ("share", {"type": "number", "exclusiveMinimum": 0, "exclusiveMaximum": 1}),
         ("debt", {"type": "integer", "exclusiveMaximum": -3}),
         ("size", {"type": "integer", "minimum": 11, "multipleOf": 5, "example": 2}),
-        ("point", NUMBERS | {"minItems": 3, "uniqueItems": True}),
-        ("pair", {"type": "array", "prefixItems": [TEXT, {"type": "boolean"}], "minItems": 2}),
+        ("point", NUMBERS | {"minItems": 3}),
         ("title", {"type": "string", "maxLength": 10}),
         ("name", {"type": "string", "pattern": "^[A-Z][a-z]+$"}),
         ("currency", {"type": "string", "pattern": "^[A-Z]{3}$", "example": "euro"}),
@@ -88,9 +87,6 @@ def test_a_parent_is_created_without_children_whose_ids_are_unknown():
         ({"schema": {"example": {"size": 1}}}, "size=1"),
         ({"schema": {"example": {"size": 1}}, "style": "deepObject"}, "page%5Bsize%5D=1"),
         ({"schema": NUMBERS | {"minItems": 2}}, "page=1&page=1"),
-        ({"schema": NUMBERS | {"minItems": 2}, "explode": False}, "page=1%2C1"),
-        (NUMBERS | {"minItems": 2}, "page=1%2C1"),
-        ({"content": {"application/json": {"example": {"size": 1}}}}, "page=%7B%22size%22%3A+1%7D"),
     ],
 )
 def test_a_query_has_the_style_of_its_parameter(parameter, query):
