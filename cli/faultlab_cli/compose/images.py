@@ -116,12 +116,13 @@ def provide_on_kind(project: Project, cluster: str, console: Console) -> dict[st
         if image not in loaded:
             loaded.add(image)
             console.print(f"Loading {image} into the cluster", highlight=False, soft_wrap=True)
-            if problem := _load(image, details, cluster):
-                message = f"kind could not load {image}: {problem}"
+            try:
+                _load(image, details, cluster)
+            except CliError as error:
                 if build:
-                    raise CliError(message)
-                message += "\nThe nodes pull it instead, without your login, and may get another version."
-                console.print(f"Warning: {message}", highlight=False, soft_wrap=True)
+                    raise
+                effect = "The nodes pull it instead, without your login, and may get another version."
+                console.print(f"Warning: {error}\n{effect}", highlight=False, soft_wrap=True)
     return images
 
 
@@ -142,19 +143,18 @@ def _add_image_settings(service: Document, image: str, config: Document) -> None
     if "test" not in check and config.get("Healthcheck"):
         check |= {"test": config["Healthcheck"].get("Test"), "is_from_image": True}
     service[IMAGE_PORTS] = list(map(int, re.findall(r"(\d+)/tcp", str(config.get("ExposedPorts")))))
-    if PROXY.search(
-        str([config.get("Entrypoint"), config.get("Cmd"), re.findall(r"\w+_VERSION", str(config.get("Env")))])
-    ):
+    variables = dict(re.findall(r"(\w+)=(.*)", "\n".join(config.get("Env") or ())))
+    # The official images have a variable such as NGINX_VERSION.
+    versions = [name for name in variables if name.endswith("_VERSION")]
+    if PROXY.search(str([config.get("Entrypoint"), config.get("Cmd"), versions])):
         options = ("--rm", "--network=none", "--no-healthcheck", "--entrypoint=sh")
         text = _run("docker", "run", *options, "--", image, "-c", _READ_PROXY_CONFIGURATION).stdout
-        variables = dict(entry.partition("=")[::2] for entry in config.get("Env") or ())
-        service[IMAGE_CONFIGURATION] = Template(text).safe_substitute(
-            variables | service.get("environment", {})
-        )
+        variables |= service.get("environment", {})
+        service[IMAGE_CONFIGURATION] = Template(text).safe_substitute(variables)
 
 
-def _load(image: str, details: Document, cluster: str) -> str:
-    """Loads an image into the nodes. Returns kind's error, or "" for success."""
+def _load(image: str, details: Document, cluster: str) -> None:
+    """Loads an image into the nodes. Raises CliError."""
     process = _run("kind", "load", "docker-image", "--name", cluster, image)
     if process.returncode:
         # With containerd's image store, a pulled image lists platforms whose layers Docker does not have.
@@ -166,7 +166,8 @@ def _load(image: str, details: Document, cluster: str) -> str:
             )
             if not saved.returncode:
                 process = _run("kind", "load", "image-archive", "--name", cluster, archive)
-    return (process.stderr.strip()[-1000:] or "it failed") if process.returncode else ""
+    if process.returncode:
+        raise CliError(f"kind could not load {image}: {process.stderr.strip()[-1000:]}")
 
 
 def _build(name: str, build: Document, console: Console) -> str:

@@ -9,7 +9,7 @@ from typing import Final
 
 from faultlab.masking import Masker, SecretFinder
 from faultlab.text import join_names
-from faultlab_cli.compose.helpers import TOOL_PREFIX, TOOLS_MOUNT, add_init_container, add_tools
+from faultlab_cli.compose.init_containers import TOOL_PREFIX, TOOLS_MOUNT, add_init_container, add_tools
 from faultlab_cli.compose.names import keeps_old_name, map_hosts, rename_hosts, to_label
 from faultlab_cli.compose.outside import list_outside_references
 from faultlab_cli.compose.project import Project, count_replicas
@@ -144,7 +144,8 @@ class Translation:
         self._settings[name] = join_settings(service, self.volumes.list_configuration(service))
         if self._needs_docker_dns(name):
             command = ["python", "-m", "faultlab.runtime.docker_dns"]
-            add_init_container(pod, "docker-dns", self._lab_image, command)["restartPolicy"] = "Always"
+            sidecar = add_init_container(pod, "docker-dns", self._lab_image, command)
+            sidecar["restartPolicy"] = "Always"
         template = {"metadata": {"labels": {SERVICE_LABEL: label}}, "spec": pod}
         if self._is_one_off(name):
             pod["restartPolicy"] = "OnFailure"

@@ -9,7 +9,13 @@ from typing import Final
 
 from faultlab.masking import SecretFinder
 from faultlab_cli.compose.files import CONTENT, DATABASE_FILE, ProjectFiles, is_data_folder
-from faultlab_cli.compose.helpers import TOOL_PREFIX, TOOLS_MOUNT, add_init_container, add_tools, add_volume
+from faultlab_cli.compose.init_containers import (
+    TOOL_PREFIX,
+    TOOLS_MOUNT,
+    add_init_container,
+    add_tools,
+    add_volume,
+)
 from faultlab_cli.compose.names import map_hosts, to_unique_label
 from faultlab_cli.compose.project import TIME_ZONE_FILES, Project
 from faultlab_cli.compose.stores import find_data_folder, holds_store_data

@@ -11,7 +11,7 @@ from rich.console import Console
 
 from faultlab.runtime import docker_dns
 from faultlab_cli.compose import images
-from faultlab_cli.compose.helpers import TOOL_PREFIX
+from faultlab_cli.compose.init_containers import TOOL_PREFIX
 from faultlab_cli.compose.project import Project, find_host_access, select_services
 from faultlab_cli.compose.translation import Translation
 from faultlab_cli.errors import CliError
