@@ -58,6 +58,8 @@ _NO_OUTSIDE_HOST: Final = re.compile(
     re.I,
 )
 """Loopback, and what only looks like a host: files, modules, XML namespaces, switches and web servers."""
+_PYTHON_MODULE: Final = re.compile(r"\bpython[\d.]*( -\w)* -m [\w.]+")
+"""In `python -m http.server 8000`, the module and its argument look like a host and a port."""
 _NO_ADDRESS_SETTING: Final = re.compile(r"(VERSION|RELEASE|SUBNET|TAG|IMAGE|USER|PASSWORD|_AUTH)$", re.I)
 _CODE_SUFFIXES: Final = (".py", ".js", ".ts", ".rb", ".php", ".sh", ".sql")
 _LIVE_KEY: Final = re.compile(r"[rs]k[-_]|AKIA|SG\.|gh[op]_|xox[bp]-")
@@ -111,7 +113,8 @@ def list_outside_references(project: Project, files: Mapping[str, str]) -> Itera
                 yield f"{variable} of {name} may be a credential for an outside service"
         commands = service | {"healthcheck": service.get("healthcheck", {}).get("test")}
         for key in ("entrypoint", "command", "healthcheck"):
-            if _has_outside_address(" ".join(["", *(commands.get(key) or ())]), hosts, _HOST_LIST):
+            command = _PYTHON_MODULE.sub("", " ".join(["", *(commands.get(key) or ())]))
+            if _has_outside_address(command, hosts, _HOST_LIST):
                 yield f"the {key} of {name} names an outside host"
         for secret in service.get("secrets", ()):
             if not own_words.issuperset(_split_words(secret["source"])):

@@ -249,6 +249,12 @@ def test_commands_and_files_are_searched_by_value(tmp_path: Path, host: str, cou
     assert len(translate(tmp_path, web=web | bind(tmp_path)).outside_references) == count
 
 
+@pytest.mark.parametrize(("argument", "count"), [("8000", 0), ("proddb:5432", 1)])
+def test_a_python_module_is_no_host(tmp_path: Path, argument: str, count: int) -> None:
+    web = {"command": ["python3", "-u", "-m", "http.server", argument]}
+    assert len(translate(tmp_path, web=web).outside_references) == count
+
+
 def test_a_mounted_log_is_no_configuration(tmp_path: Path) -> None:
     log = tmp_path / "access.log"
     log.write_text("192.0.2.5 - GET /\n")
