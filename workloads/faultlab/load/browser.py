@@ -15,8 +15,6 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import urlencode, urljoin, urlsplit
 from uuid import uuid4
 
-from urllib3 import encode_multipart_formdata
-
 from faultlab.load.api_calls import Client
 
 SIGN_UP_INTERVAL_S: Final = 5
@@ -154,6 +152,8 @@ class Browser:
         fields: dict[str, Any] = shown.defaults | self.account.fill(dict(form.values), unique)
         fields.pop("", None)  # A field without a name is not sent.
         if form.files:
+            from urllib3 import encode_multipart_formdata  # It imports ssl, which Locust must patch first.
+
             fields |= dict.fromkeys(form.files, (f"{unique}.png", _PIXEL))
             body, content_type = encode_multipart_formdata(fields)
         else:
