@@ -1,6 +1,9 @@
 """The types of status updates: conditions without timestamps, and Events."""
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
+
+OVERLOADED: Final = "Overloaded"
+"""The condition that says whether a system refuses operations for lack of capacity."""
 
 ConditionValue = tuple[bool, str, str]
 """A condition's status, reason and message."""

@@ -12,6 +12,7 @@ import msgspec
 
 from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.web_ui import TICK_MS, Gone, LogEnds, Mark, Run, Spread, Tick
+from faultlab_operator.children.status_types import OVERLOADED
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
@@ -26,7 +27,6 @@ from faultlab_operator.replay.view_model import format_id, parse_unix_ms, pick_r
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.sharding.status import OVERLOADED
 
 log = logging.getLogger(__name__)
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 from faultlab.contract.run import MemberView
 from faultlab.contract.sharding import ShardsStatus
 from faultlab.text import join_names, pluralize
-from faultlab_operator.children.status_types import ConditionValue
+from faultlab_operator.children.status_types import OVERLOADED, ConditionValue
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.systems.raft.rollout import describe_pod_error
 from faultlab_operator.systems.sharding.children import build_store_selector
@@ -29,8 +29,6 @@ from faultlab_operator.systems.sharding.settings import get_ordinal, list_node_n
 
 SETTLED: Final = "Settled"
 """The condition that says whether the store matches its spec."""
-OVERLOADED: Final = "Overloaded"
-"""The condition that says whether a node refuses operations for lack of capacity."""
 MAX_TEXT_LENGTH: Final = 1024
 
 
