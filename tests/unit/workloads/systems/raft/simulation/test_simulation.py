@@ -162,3 +162,9 @@ def test_a_complete_snapshot_is_installed_before_the_next_one_begins(seed: int) 
 def test_a_leader_whose_queue_outlasts_impatient_clients_makes_progress() -> None:
     """In this run, the leader commits about 35 entries a second, and clients give up after 0.1 s."""
     assert simulate(810000848).violation is None
+
+
+@pytest.mark.slow
+def test_all_members_together_elect_a_leader_after_a_promotion_was_overwritten() -> None:
+    """In this run, the only voter with a recent log is the former leader."""
+    assert simulate(830004596).violation is None
