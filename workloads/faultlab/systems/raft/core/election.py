@@ -42,6 +42,7 @@ class Election:
     __slots__ = (
         "_early_campaigns_left",
         "_elapsed",
+        "_fruitless_vote",
         "_last_leader",
         "_rng",
         "_state",
@@ -55,6 +56,8 @@ class Election:
         self._votes: dict[NodeId, bool] = {}
         self._early_campaigns_left = 0
         self._last_leader: NodeId | None = None
+        self._fruitless_vote: VoteRequest | None = None
+        """The request that this member granted last, unless it has heard a leader since."""
         self.restart_timer()
 
     def restart_timer(self) -> None:
@@ -82,6 +85,7 @@ class Election:
     def reset_on_leader_contact(self) -> None:
         """Restarts the timer with the same timeout, and renews the promise not to vote."""
         self._state.promise.renew()
+        self._fruitless_vote = None
         self._reset_elapsed()
 
     def tick(self) -> bool:
@@ -241,6 +245,12 @@ class Election:
             return
         state.vote = request.sender
         self._reset_elapsed()
+        # A candidate that hears no votes campaigns again and again. With one long timeout for all those
+        # terms, this member would never campaign itself.
+        earlier = self._fruitless_vote
+        if earlier and earlier.sender == request.sender and earlier.term < request.term:
+            self.restart_timer()
+        self._fruitless_vote = request
         state.after_persist.append(VoteResponse(state.id, request.sender, state.term, True, False))
 
     def _may_grant(self, request: VoteRequest) -> bool:

@@ -168,3 +168,9 @@ def test_a_leader_whose_queue_outlasts_impatient_clients_makes_progress() -> Non
 def test_all_members_together_elect_a_leader_after_a_promotion_was_overwritten() -> None:
     """In this run, the only voter with a recent log is the former leader."""
     assert simulate(830004596).violation is None
+
+
+@pytest.mark.slow
+def test_a_voter_with_a_long_timeout_gets_its_turn_beside_a_deaf_candidate() -> None:
+    """In this run without pre-vote, only that voter's log is recent enough to win."""
+    assert simulate(830007760).violation is None
