@@ -60,6 +60,8 @@ def test_however_often_disks_are_hit_a_majority_of_every_configuration_has_good_
         hits += 1
         supervisor.damaged[member_id] = None
         for configuration in supervisor.list_configurations():
+            if not configuration.voters:  # A member that is joining has no configuration yet.
+                continue
             good = [voter for voter in configuration.voters if voter not in supervisor.damaged]
             assert len(good) >= majority(len(configuration.voters))
 

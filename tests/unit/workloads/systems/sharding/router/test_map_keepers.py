@@ -78,8 +78,10 @@ def test_an_old_map_is_corrected_and_answers_are_right_meanwhile(world):
 
 
 def test_what_every_node_is_asked_adds_up_to_the_store(world):
+    for number in range(20):
+        world.ask("SET", f"counted:{number}", 1)
     whole = world.ask("DBSIZE")
-    assert whole > 0
+    assert whole >= 20
     assert sum(world.ask("DBSIZE", at=name, by_map=True) for name in world.names) == whole
     assert sum(len(world.ask("KEYS", "*", at=name, by_map=True)) for name in world.names) == whole
 
