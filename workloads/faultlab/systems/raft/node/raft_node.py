@@ -268,6 +268,7 @@ class RaftNode:
         self.reads.expire(float("inf"))
         self._lock_waiters.expire(float("inf"))
         self.forwarder.abandon()
+        self.snapshots.stop()
 
     def _submit_forwarded(self, kind: Kind, command: bytes, slot: Slot) -> None:
         """Queues a request that another member forwarded, and schedules processing if necessary."""

@@ -91,6 +91,7 @@ class SnapshotManager:
         self._max_log_bytes = max(_MAX_LOG_FACTOR * config.snapshot_log_bytes, _MIN_LOG_BYTES)
         """The log size beyond which writes are refused; see `log_is_full`."""
         self._in_progress: _SnapshotInProgress | None = None
+        self._stopped = False
         self._verifying: dict[int, dict[NodeId, SnapshotChunkRequest]] = {}
         """The first chunks that wait for verification, by snapshot index, one per follower."""
         self._verified: tuple[int, float] | None = None
@@ -166,12 +167,18 @@ class SnapshotManager:
         def on_written() -> None:
             if self._in_progress is not taking:
                 return  # Abandoned, because a newer snapshot was installed.
-            if taking.ended:
+            if self._stopped:
+                self._disk.run(writer.discard, _do_nothing)
+            elif taking.ended:
                 self._finish_snapshot(taking)
             else:
                 self._disk.run(write, on_written)
 
         self._disk.run(write, on_written)
+
+    def stop(self) -> None:
+        """Abandons the snapshot that is being taken, because a shard's files may be removed next."""
+        self._stopped = True
 
     def _finish_snapshot(self, taking: _SnapshotInProgress) -> None:
         """Compacts the log in memory and on disk and reports the snapshot, now that it is durable.

@@ -57,6 +57,10 @@ def test_a_move_that_loses_many_chunks_ends_once_the_losses_stop():
     assert run_seed(840000536).violation is None
 
 
+def test_a_group_that_ends_while_it_takes_a_snapshot_does_not_crash_its_node():
+    assert run_seed(840004274).violation is None
+
+
 @pytest.mark.parametrize("rule", RULES)
 def test_without_any_of_its_guards_an_invariant_is_soon_broken(rule):
     for seed in range(FIRST_SEED.get(rule, 1), MAX_SEEDS + 1):
