@@ -20,8 +20,8 @@ from .process import Process
 
 PROGRESS_OPERATIONS = 10
 """New operations that must succeed before a cluster counts as recovered."""
-PATIENT_ELECTIONS = 3
-"""How many election timeouts a client waits at least, once half of the time for the recovery has passed."""
+PATIENT_ELECTIONS = 15
+"""How many election timeouts a client waits while the leader works off abandoned requests."""
 
 
 class Recovery:
@@ -37,7 +37,7 @@ class Recovery:
         self._goal = 0
         self._commit_goal = 0
         self._done = False
-        self._half_time_ns = 0
+        self._back_off_at_ns = 0
 
     def run(self) -> None:
         """Repairs the network and all machines, starts lasting faults outside a random core, and runs more
@@ -60,7 +60,7 @@ class Recovery:
         self._pool.add_operations(PROGRESS_OPERATIONS)
         self._goal = self._pool.completions + PROGRESS_OPERATIONS
         self._commit_goal = sim.safety.commit
-        self._half_time_ns = sim.loop.now + options.recovery_ns // 2
+        self._back_off_at_ns = sim.loop.now + options.recovery_ns // 4
         sim.loop.after(options.election_ns, self._poll)
         sim.loop.run(sim.loop.now + options.recovery_ns)
         if sim.observer.violation is None and not (self._done or self._has_recovered()):
@@ -105,19 +105,21 @@ class Recovery:
         else:
             if self._pool.completions < self._goal and not self._pool.remaining:
                 self._pool.add_operations(PROGRESS_OPERATIONS)
-            if not self._done and self._sim.loop.now >= self._half_time_ns:
-                self._make_clients_patient()
+            if not self._done and self._sim.loop.now >= self._back_off_at_ns:
+                self._adjust_patience()
             self._sim.loop.after(self._sim.options.election_ns // 2, self._poll)
 
-    def _make_clients_patient(self) -> None:
-        """Makes the clients wait longer for an answer.
+    def _adjust_patience(self) -> None:
+        """Makes the clients wait longer while the leader has more uncommitted entries than there are clients.
 
         Impatient clients can keep a slow leader's queue so long that each write is committed only after its
         client has given up. The cluster then makes progress, but no operation shows it.
         """
-        options = self._pool.options
-        patience_ns = max(options.patience_ns, PATIENT_ELECTIONS * self._sim.options.election_ns)
-        self._pool.options = replace(options, patience_ns=patience_ns)
+        clients = self._sim.options.clients
+        leader = self._sim.find_leader()
+        if leader is not None and leader.node.core.last_index - leader.node.core.commit > clients.count:
+            clients = replace(clients, patience_ns=PATIENT_ELECTIONS * self._sim.options.election_ns)
+        self._pool.options = clients
 
     def _has_recovered(self) -> bool:
         """Returns whether there is a leader, enough operations have completed, and the core's voters that are

@@ -159,9 +159,10 @@ def test_a_complete_snapshot_is_installed_before_the_next_one_begins(seed: int) 
 
 
 @pytest.mark.slow
-def test_a_leader_whose_queue_outlasts_impatient_clients_makes_progress() -> None:
-    """In this run, the leader commits about 35 entries a second, and clients give up after 0.1 s."""
-    assert simulate(810000848).violation is None
+@pytest.mark.parametrize("seed", [810000848, 830012246])
+def test_a_leader_whose_queue_outlasts_impatient_clients_makes_progress(seed: int) -> None:
+    """In these runs, the leader commits about 30 entries a second, and clients give up after about 0.1 s."""
+    assert simulate(seed).violation is None
 
 
 @pytest.mark.slow
@@ -174,3 +175,8 @@ def test_all_members_together_elect_a_leader_after_a_promotion_was_overwritten()
 def test_a_voter_with_a_long_timeout_gets_its_turn_beside_a_deaf_candidate() -> None:
     """In this run without pre-vote, only that voter's log is recent enough to win."""
     assert simulate(830007760).violation is None
+
+
+@pytest.mark.slow
+def test_without_pre_vote_the_preferred_member_is_not_left_half_connected() -> None:
+    assert simulate(830007923).violation is None
