@@ -60,6 +60,13 @@ class Supervisor:
         if not self.reached:
             return False
         excluded = set(names)
+        # A voter that is down returns with the configuration in its log.
+        for voter in self._sim.observer.configuration.voters:
+            process = self._sim.find_latest_process(name_of(voter))
+            if process is None or not process.ended or process.id in self.damaged:
+                continue
+            if not self._keeps_quorum(process.node.core.configuration.voters, excluded):
+                return False
         return all(
             not configuration.joint
             and not configuration.learners

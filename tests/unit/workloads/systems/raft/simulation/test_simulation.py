@@ -180,3 +180,8 @@ def test_a_voter_with_a_long_timeout_gets_its_turn_beside_a_deaf_candidate() -> 
 @pytest.mark.slow
 def test_without_pre_vote_the_preferred_member_is_not_left_half_connected() -> None:
     assert simulate(830007923).violation is None
+
+
+@pytest.mark.slow
+def test_no_disk_is_wiped_that_a_stopped_members_configuration_needs() -> None:
+    assert simulate(830015557).violation is None
