@@ -38,7 +38,7 @@ _QUOTED_NAME: Final = re.compile(r"\b(alias|anchor|handle) '[^']*'")
 """Without libyaml, PyYAML's errors repeat these names, which may be unquoted passwords."""
 _NOT_SPACE: Final = re.compile(r"\S")
 _SCHEMA_NUMBERS: Final = ("minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "example")
-"""In OpenAPI and in a CRD's schema these are floats, which may exceed 64 bits, as a decimal's range does."""
+"""The keys of a schema whose numbers are floats, and so may exceed 64 bits, as a decimal's range does."""
 
 
 def read_file(path: Path) -> list[Any]:

@@ -20,7 +20,7 @@ class Obstacles:
     images: dict[str, str] = field(default_factory=dict)
     """Why the embedded world cannot run each service's image."""
     plain_images: dict[str, str] = field(default_factory=dict)
-    """For some of those services, the image of the same store that it can run."""
+    """The plain image that the embedded world can run in place of a store's own, by service."""
     others: list[str] = field(default_factory=list)
     """Further problems, each with its remedy."""
 

@@ -59,7 +59,7 @@ _NO_OUTSIDE_HOST: Final = re.compile(
 )
 """Loopback, and what only looks like a host: files, modules, XML namespaces, switches and web servers."""
 _PYTHON_MODULE: Final = re.compile(r"\bpython[\d.]*( -\w)* -m [\w.]+")
-"""In `python -m http.server 8000`, the module and its argument look like a host and a port."""
+"""A module that Python runs. Its name and a number, as in `http.server 8000`, resemble a host and a port."""
 _NO_ADDRESS_SETTING: Final = re.compile(r"(VERSION|RELEASE|SUBNET|TAG|IMAGE|USER|PASSWORD|_AUTH)$", re.I)
 _CODE_SUFFIXES: Final = (".py", ".js", ".ts", ".rb", ".php", ".sh", ".sql")
 _LIVE_KEY: Final = re.compile(r"[rs]k[-_]|AKIA|SG\.|gh[op]_|xox[bp]-")

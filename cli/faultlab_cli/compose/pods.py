@@ -17,7 +17,7 @@ from faultlab_kube.remote.client import PodName, RemoteError, execute
 MAX_LOG_LINES: Final = 500
 MAX_LINE_LENGTH: Final = 2000
 MAX_OUTPUT_BYTES: Final = 2**16
-"""Of a command's output, only the end is kept."""
+"""The number of bytes that are kept from the end of a command's output."""
 _COLOUR: Final = re.compile(r"\x1b\[[\d;]*m")
 
 

@@ -16,12 +16,13 @@ PROXY: Final = re.compile("nginx|openresty|haproxy", re.I)
 IMAGE_CONFIGURATION: Final = "x-faultlab-configuration"
 """The key under which a service has the proxy's configuration that was read from its image."""
 IMAGE_PORTS: Final = "x-faultlab-ports"
-"""Likewise for the TCP ports that its image exposes."""
+"""The key under which a service has the TCP ports that its image exposes."""
 
 
 def is_proxy(service: Document) -> bool:
     """Returns whether the service's image, command or mounts show that it runs nginx or HAProxy."""
-    targets = [mount.get("target") for key in ("volumes", "configs") for mount in service.get(key, ())]
+    mounts = [*service.get("volumes", ()), *service.get("configs", ())]
+    targets = [mount.get("target") for mount in mounts]
     evidence = [targets, *map(service.get, ("image", "entrypoint", "command"))]
     return IMAGE_CONFIGURATION in service or bool(PROXY.search(str(evidence)))
 

@@ -61,7 +61,7 @@ class Startup:
         self._stuck: set[str] = set()
         self._backing_off: set[str] = set()
         self._detectors: dict[tuple[str, str], FailureDetector] = {}
-        """By the pod's uid and the container's name."""
+        """Each container's detector, by the pod's uid and the container's name."""
         self._unmanaged: set[str] = set()
         """The services that may turn out to be one-off, and whose pods have no Deployment yet."""
 

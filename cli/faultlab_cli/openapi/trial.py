@@ -402,7 +402,9 @@ class Trial:
         yield f"The load covers {len(used)} of {total} in {self.document.source}."
         if self.login_problem:
             yield self.login_problem
-        login_calls = {call.name for login in self._logins for call in login.calls}
+        login_calls: set[str] = set()
+        for login in self._logins:
+            login_calls.update(call.name for call in login.calls)
         left_out = {
             name: Reason.ACCOUNT if name in login_calls else reason
             for name, reason in self.left_out.items()

@@ -15,7 +15,7 @@ from typing import Final
 ADDRESS: Final = "127.0.0.11"
 TTL_S: Final = 5
 MAX_ADDRESSES: Final = 15
-"""So many fit into a datagram of 512 bytes, beside the longest name."""
+"""The number of addresses that fit into a datagram of 512 bytes, beside the longest name."""
 _HEADER_BYTES: Final = 12
 _TYPE_A: Final = b"\0\1"
 _RESPONSE: Final = 0x8180
