@@ -204,7 +204,7 @@ class Bench:
         load, calls = ["--locustfile", str(locustfile)], []
 
         def is_done(results: Results) -> bool:
-            is_decided = bool(results.singles) and all(cell.is_decided for cell in results.singles)
+            is_decided = bool(results.singles) and all(result.is_decided for result in results.singles)
             return self.options.unconfirmed and is_decided
 
         for _ in range(self.options.calls):
@@ -286,7 +286,7 @@ def summarize(results: Results) -> Record:
         "elapsedS": results.elapsed_s,
         "stopped": results.stopped,
         "faults": len(results.singles),
-        "screened": sum(cell.outcome != "notTried" for cell in results.singles),
+        "screened": sum(result.outcome != "notTried" for result in results.singles),
         "advice": results.advice,
         "outcomes": {outcome: outcomes.count(outcome) for outcome in dict.fromkeys(outcomes)},
         "findings": msgspec.to_builtins(results.findings),

@@ -20,9 +20,10 @@ import yaml
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.contexts import connect_existing
+from faultlab_cli.find.location import discover_subject
 from faultlab_cli.find.observations import Observation, Traffic
 from faultlab_cli.find.planner import list_experiments
-from faultlab_cli.find.subject import Subject, discover_subject
+from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import append_timeline, get_length_s
 from faultlab_cli.find.trials import PROMPT_RECOVERY_S, SHORT_SETTLE_S, Trial, TrialBuilder
 
@@ -38,7 +39,7 @@ def build_trials(subject: Subject) -> dict[str, list[Trial]]:
     control = Observation("Pass", Path(), 0, traffic=[Traffic("web", "cache", 6379, 1)])
     full, short = [], []
     for experiment in list_experiments(subject, control, allows_data_loss=False):
-        if experiment.shape in SHAPES:
+        if experiment.shape.name in SHAPES:
             full.append(replace(builder.build(experiment, 1), recovery_s=PROMPT_RECOVERY_S))
             short.append(builder.shorten(full[-1], experiment, control))
     timeline = short[0].timeline

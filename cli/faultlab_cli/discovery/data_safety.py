@@ -38,8 +38,8 @@ Permission = Literal["created", "granted", "missing", "withheld"]
 _SCRATCH_FOLDERS: Final = ("/tmp", "/run")
 
 
-class Holding(NamedTuple):
-    """One way in which a workload may hold data."""
+class DataHint(NamedTuple):
+    """A sign that a workload may hold data."""
 
     cause: Cause
     lifetime: Lifetime
@@ -50,16 +50,16 @@ class Holding(NamedTuple):
 class Assessment(NamedTuple):
     """What a workload may hold, and what the user has said about it."""
 
-    holdings: Sequence[Holding]
+    hints: Sequence[DataHint]
     """The shortest lifetime first."""
     permission: Permission
 
     def has_evidence(self, harm: Harm) -> bool:
         """Returns whether all data is known to survive the harm."""
-        if harm is Harm.DAMAGE or not self.holdings:
+        if harm is Harm.DAMAGE or not self.hints:
             return harm is not Harm.DAMAGE
         needed = {Harm.KILL: Lifetime.POD, Harm.REPLACEMENT: Lifetime.CLAIM}.get(harm)
-        return needed is not None and self.holdings[0].lifetime >= needed
+        return needed is not None and self.hints[0].lifetime >= needed
 
     def permits(self, harm: Harm) -> bool:
         """Returns whether the harm may be done to the workload."""
@@ -172,11 +172,11 @@ class DataRule:
     def assess(self, workload: Workload) -> Assessment:
         """Returns what the workload may hold. The list is complete only if permission is missing."""
         permission = self._get_permission(workload)
-        holdings = list(self._list_holdings(workload, self.search if permission == "missing" else None))
+        hints = list(self._list_hints(workload, self.search if permission == "missing" else None))
         if permission == "missing" and (path := self.find_container_file(workload)):
             description = f"it wrote {path} outside its volumes, which only Docker keeps in a restart"
-            holdings.insert(0, Holding("file", Lifetime.CONTAINER, description))
-        return Assessment(sorted(dict.fromkeys(holdings), key=lambda holding: holding.lifetime), permission)
+            hints.insert(0, DataHint("file", Lifetime.CONTAINER, description))
+        return Assessment(sorted(dict.fromkeys(hints), key=lambda hint: hint.lifetime), permission)
 
     def find_container_file(self, workload: Workload) -> str | None:
         """Returns the path of a file that a copy's workload has ever had outside its volumes, if any.
@@ -208,22 +208,22 @@ class DataRule:
             return "created"
         return "granted" if self.allows_data_loss or workload.name in self.disposable else "missing"
 
-    def _list_holdings(self, workload: Workload, search: DataSearch | None) -> Iterator[Holding]:
+    def _list_hints(self, workload: Workload, search: DataSearch | None) -> Iterator[DataHint]:
         """Yields what the pods may hold, by their own specs and by the template of their successors."""
         searched = search.search(workload) if search else ()
         for pod in workload.pods:
-            holdings: list[Holding] = []
+            hints: list[DataHint] = []
             for container in list_containers(pod):
                 results = [found.data for found in searched if found.name == container["name"]]
                 if search and not (results and all(results)):
                     yield _report_unsearched(container, "it is not running")
-                holdings += _list_in_container(workload, pod, container, list(filter(None, results)))
-            yield from holdings
-            yield from self._list_in_memory(workload, pod, holdings)
+                hints += _list_in_container(workload, pod, container, list(filter(None, results)))
+            yield from hints
+            yield from self._list_in_memory(workload, pod, hints)
 
     def _list_in_memory(
-        self, workload: Workload, pod: Object, holdings: Sequence[Holding]
-    ) -> Iterator[Holding]:
+        self, workload: Workload, pod: Object, hints: Sequence[DataHint]
+    ) -> Iterator[DataHint]:
         """Yields the data of a program that is taken to have some, unless it is known to be on a volume."""
         cause: Cause
         if workload.store or (self.is_store and workload in self.members):
@@ -234,15 +234,15 @@ class DataRule:
             cause, description = "protocol", "it is called by a protocol that is not known to be HTTP"
         else:
             return
-        has_files = any(holding.cause in ("store", "file") for holding in holdings)
+        has_files = any(hint.cause in ("store", "file") for hint in hints)
         needed = Lifetime.POD if has_files else Lifetime.CLAIM
         if not any(mount.lifetime >= needed for mount in list_data_mounts(workload, pod)):
-            yield Holding(cause, Lifetime.CONTAINER, f"{description}, and has no claim for its data")
+            yield DataHint(cause, Lifetime.CONTAINER, f"{description}, and has no claim for its data")
 
 
 def _list_in_container(
     workload: Workload, pod: Object, container: Object, results: Sequence[ContainerData]
-) -> Iterator[Holding]:
+) -> Iterator[DataHint]:
     """Yields what one container may hold. `results` has a search of it in each running pod, if any."""
     for data in results:
         if data.error is not None:
@@ -257,14 +257,14 @@ def _list_in_container(
     for data in results:
         for file in data.files:
             mount = find_mount(pod, container, file.path, file.mount)
-            yield Holding(
+            yield DataHint(
                 "file",
                 mount.lifetime,
                 f"it has a database file ({file.format}, {file.path}) {_locate(mount)}",
             )
         for point in data.unfinished_mounts:
             lifetime = find_mount(pod, container, point, point).lifetime
-            yield Holding(
+            yield DataHint(
                 "unsearched",
                 lifetime,
                 f"{point} in container {container['name']} could not be searched completely",
@@ -272,19 +272,19 @@ def _list_in_container(
     # A store's other volumes have its sockets, settings and backups.
     for mount in () if is_server else list_mounts(pod, container):
         if not (mount.kind == "emptyDir" and mount.path in _SCRATCH_FOLDERS):
-            yield Holding("volume", mount.lifetime, f"it can write {_locate(mount)}")
+            yield DataHint("volume", mount.lifetime, f"it can write {_locate(mount)}")
 
 
 def _list_in_store(
     store: Store, workload: Workload, pod: Object, container: Object, results: Sequence[ContainerData]
-) -> Iterator[Holding]:
+) -> Iterator[DataHint]:
     """Yields where a store keeps its data: where its files were found, or else where its settings say."""
 
-    def report_no_evidence(problem: str) -> Holding:
-        return Holding("store", Lifetime.CONTAINER, f"it runs {store.title}, {problem}")
+    def report_no_evidence(problem: str) -> DataHint:
+        return DataHint("store", Lifetime.CONTAINER, f"it runs {store.title}, {problem}")
 
-    def report_mount(mount: Mount) -> Holding:
-        return Holding("store", mount.lifetime, f"its {store.title} keeps its data {_locate(mount)}")
+    def report_mount(mount: Mount) -> DataHint:
+        return DataHint("store", mount.lifetime, f"its {store.title} keeps its data {_locate(mount)}")
 
     is_redis = store.speaks == "redis"
     # A log that was turned on at run time is not read at the next start.
@@ -316,8 +316,8 @@ def _list_in_store(
             yield report_no_evidence("and no file shows that it keeps its data")
 
 
-def _report_unsearched(container: Object, reason: str) -> Holding:
-    return Holding(
+def _report_unsearched(container: Object, reason: str) -> DataHint:
+    return DataHint(
         "unsearched", Lifetime.CONTAINER, f"container {container['name']} cannot be searched ({reason})"
     )
 

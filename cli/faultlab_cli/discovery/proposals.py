@@ -105,7 +105,7 @@ def _mark_risks(plan: Plan, inventory: Inventory, search: DataSearch | None) -> 
         members = select_workloads(spec["systems"][0]["spec"]["selector"], plan.members)
         rule = DataRule(members=members, is_store=port is None, not_http=not_http, search=search)
         if (refusal := rule.find_refusal(spec["timeline"])) and refusal.workload:
-            reason = rule.assess(refusal.workload).holdings[0].description
+            reason = rule.assess(refusal.workload).hints[0].description
             warning = f"It can destroy data of {refusal.workload.name}: {reason}."
             plan.risks[scenario["metadata"]["name"]] = warning
             spec["description"] = f"{spec['description'][:3000]} {warning[:1000]}"

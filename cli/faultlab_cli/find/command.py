@@ -6,7 +6,6 @@ import random
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime
 from pathlib import Path
 from typing import Final
 
@@ -23,11 +22,11 @@ from faultlab_cli.discovery.data_search import connect_data_search
 from faultlab_cli.errors import CliError
 from faultlab_cli.find.continuation import (
     compute_fingerprints,
-    copy_search,
-    find_obstacle,
-    name_successor,
+    describe_continuation,
+    open_folder,
     read_results,
 )
+from faultlab_cli.find.location import discover_subject, is_scenario_argument, locate_subject
 from faultlab_cli.find.output import Output
 from faultlab_cli.find.plan import describe_plan
 from faultlab_cli.find.planner import list_experiments
@@ -35,14 +34,8 @@ from faultlab_cli.find.results import RESULTS_FILE, Results
 from faultlab_cli.find.runner import ClusterRunner
 from faultlab_cli.find.search import Search
 from faultlab_cli.find.services import list_advice
-from faultlab_cli.find.subject import (
-    Subject,
-    discover_subject,
-    is_scenario_argument,
-    locate_subject,
-    read_source,
-    select_repeated_settings,
-)
+from faultlab_cli.find.source import read_source, select_repeated_settings
+from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.summary import format_clock
 from faultlab_cli.images import prefetch
 from faultlab_cli.openapi.generator import (
@@ -53,8 +46,6 @@ from faultlab_cli.openapi.generator import (
 )
 from faultlab_cli.openapi.options import LoadOptions
 from faultlab_cli.options import World
-from faultlab_cli.outputs import check_folder
-from faultlab_cli.runs.artifacts import choose_default_folder
 from faultlab_cli.runs.ci import CiReports
 from faultlab_cli.runs.run import choose_namespace
 from faultlab_cli.runs.runner import RunTarget
@@ -131,7 +122,7 @@ class FindCommand:
             load_plan = []
             if generator := self._create_generator(kube, subject):
                 load_plan = generator.plan(self.openapi, may_connect=allows_faults)
-            if self.dry_run or not subject.is_disposable:
+            if self.dry_run or not subject.is_created_per_run:
                 experiments = list_experiments(subject, None, allows_data_loss=self.allows_data_loss)
                 rule = subject.build_data_rule(allows_data_loss=self.allows_data_loss)
                 lines = list(
@@ -146,8 +137,9 @@ class FindCommand:
                 )
                 if self.dry_run:  # Otherwise the summary has it.
                     lines += [f"Advice: {advice}" for advice in list_advice(subject)]
-                if self.dry_run and earlier:
-                    lines.append(self._describe_continuation(subject, earlier))
+                if self.dry_run and self.continued and earlier:
+                    fingerprints = compute_fingerprints(subject, self._list_load_options(), self.setup)
+                    lines.append(describe_continuation(self.continued, earlier, fingerprints))
                 for line in lines:
                     self._print(line)
                 if self.dry_run and self.output is not Format.table:
@@ -180,15 +172,6 @@ class FindCommand:
             raise CliError("--send names a write: add --allow-writes")
         if self._list_load_options() and self.request.locustfile:
             raise CliError(f"{_LOAD_OPTIONS} generate a load: leave them or --locustfile out")
-
-    def _describe_continuation(self, subject: Subject, earlier: Results) -> str:
-        """Says what a real call would do with the earlier search."""
-        if obstacle := find_obstacle(
-            earlier, compute_fingerprints(subject, self._list_load_options(), self.setup)
-        ):
-            return f"{self.continued} would not be continued, because {obstacle}."
-        decided = sum(cell.is_decided for cell in earlier.singles)
-        return f"{self.continued} would be continued. It has decided {decided} of its faults."
 
     def _print(self, line: str) -> None:
         self.console.print(Text(line), soft_wrap=True)
@@ -299,36 +282,7 @@ class FindCommand:
         results = Results(name, seed, budget_s, notes=list(subject.source.notes))
         results.requires_complete = self.requires_complete
         results.fingerprints = compute_fingerprints(subject, self._list_load_options(), self.setup)
-        obstacle = find_obstacle(earlier, results.fingerprints) if earlier else None
-        continued = None if obstacle else self.continued
-        out = None if self.out == self.continued else self.out
-        if obstacle and self.continued and not out:
-            continued = name_successor(self.continued, results.fingerprints)
-            earlier = read_results(continued)
-        folder = out or continued or choose_default_folder(f"find-{name}", datetime.now())
-        if folder != continued and (folder / RESULTS_FILE).exists():
-            raise CliError(
-                f"{folder} has the results of another search: choose another folder with --out, or go on "
-                "with --continue"
-            )
-        check_folder(folder)
-        if obstacle:
-            action = "goes on" if earlier and continued else "begins anew"
-            results.add_note(
-                f"{self.continued} is not continued, because {obstacle}. This search {action} in {folder}."
-            )
-            self.console.print(results.notes[-1], highlight=False, soft_wrap=True)
-        if earlier and continued:
-            if folder != continued:
-                copy_search(continued, folder)
-            results.findings, results.experiments = earlier.findings, earlier.experiments
-            results.workloads, results.links = earlier.workloads, earlier.links
-            self._print(f"Continuing the search in {continued}.")
-            for finding in earlier.findings:
-                results.add_note(f"Finding {finding.number} is from an earlier call.")
-                if not os.path.exists(folder / finding.scenario):
-                    results.add_note(f"The reproducer of finding {finding.number} is missing.")
-        return folder, results
+        return open_folder(results, earlier, self.continued, self.out, self._print), results
 
     def _search(
         self,

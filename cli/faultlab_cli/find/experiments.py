@@ -8,17 +8,9 @@ from typing import Final
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
 from faultlab_cli.discovery.workloads import Workload
-from faultlab_cli.find.results import PAIR, ExperimentResult
+from faultlab_cli.find.results import PAIR, WRITTEN, ExperimentResult
 from faultlab_cli.find.timelines import START_S, Entry, append_timeline, build_timeline, get_length_s
-from faultlab_operator.faults.shapes import CATCH_UP_S, SECOND_FAULT_DELAY_S, SHAPES, Aim
-
-FAST_FAILURES: Final = ("fail", "reset")
-SILENCES: Final = ("hang", "partition", "loseResponse")
-SLOWDOWNS: Final = ("slow", "slowSpike")
-SEVERE_OUTAGES: Final = ("longOutage", "coldStart", "vanish")
-"""The shapes that each reveal a weakness of their own, besides those that milder faults reveal."""
-WRITTEN: Final = "timeline"
-"""The `shape` of the experiment that runs the Scenario's own timeline."""
+from faultlab_operator.faults.shapes import CATCH_UP_S, SECOND_FAULT_DELAY_S, Aim, Shape
 
 FAULT_S: Final = 8
 MAX_FAULT_S: Final = 30
@@ -32,7 +24,7 @@ OUTAGE: Final = "0.25"
 class Experiment:
     """One shape on one target, or a combination of such."""
 
-    shape: str
+    shape: Shape
     target: str
     """The name of a role, workload or link."""
     title: str
@@ -62,8 +54,6 @@ class Experiment:
     """Why the experiment may not run; empty if it may."""
     dependents: Sequence[Workload] = ()
     """The workloads that lose a dependency, directly or not."""
-    has_spike: bool = False
-    """Whether the load grows while the faults last."""
     build_shorter: Callable[[float], Sequence[Entry]] | None = None
     """Returns the timeline with faults of at most this many seconds. None if they need their length."""
 
@@ -75,14 +65,14 @@ class Experiment:
     def find_refusal(self, rule: DataRule, timeline: Sequence[Entry] | None = None) -> str:
         """Returns why the rule does not permit the faults, or a `timeline` made of them; empty if it does."""
         refusal = rule.find_refusal(
-            timeline or self.timeline, is_written=self.shape == WRITTEN, dependents=self.dependents
+            timeline or self.timeline, is_written=self.shape is WRITTEN, dependents=self.dependents
         )
         return refusal.describe() if refusal else ""
 
     def to_result(self) -> ExperimentResult:
         """Returns the experiment's entry in the results, before it has been tried."""
         return ExperimentResult(
-            self.shape, self.target, self.title, reason=self.refusal, permitted=not self.refusal
+            self.shape.name, self.target, self.title, reason=self.refusal, permitted=not self.refusal
         )
 
 
@@ -121,13 +111,14 @@ def draw_pair(survived: Sequence[Experiment], rng: random.Random) -> Experiment:
     )
 
 
-def build_experiment(shape: str, target: str, phrase: str, aim: Aim) -> Experiment:
+def build_experiment(shape: Shape, target: str, phrase: str, aim: Aim) -> Experiment:
     """Returns the experiment that applies a shape of the catalogue. `phrase` names the target."""
-    steps = SHAPES[shape].build(aim)
+    steps = shape.build(aim)
     preparations = frozenset(index for index, step in enumerate(steps) if step.only_prepares)
 
     def build_shorter(seconds: float) -> list[Entry]:
-        return build_timeline(SHAPES[shape].build(replace(aim, duration_s=min(seconds, aim.duration_s))))
+        return build_timeline(shape.build(replace(aim, duration_s=min(seconds, aim.duration_s))))
 
-    title = SHAPES[shape].title.format(phrase)
-    return Experiment(shape, target, title, build_timeline(steps), preparations, build_shorter=build_shorter)
+    title = shape.title.format(phrase)
+    timeline = build_timeline(steps)
+    return Experiment(shape, target, title, timeline, preparations, build_shorter=build_shorter)

@@ -1,20 +1,12 @@
 """Says why a violation counts as a failure, and what usually repairs it. Pure."""
 
 from collections.abc import Mapping
-from typing import Final, NamedTuple
+from typing import Final
 
-from faultlab_cli.find import locks
 from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.observations import Observation, Violation
 from faultlab_cli.find.trials import Trial
-
-
-class Explanation(NamedTuple):
-    """Two sentences about a kind of finding."""
-
-    rule: str
-    remedy: str
-
+from faultlab_operator.faults.shapes import Explanation
 
 _SPREADING: Final = Explanation(
     "This endpoint worked while the dependency returned errors, so it need not wait for it.",
@@ -56,23 +48,6 @@ _BY_CHECK: Final[Mapping[str, Explanation]] = {
     "errorRate": _SPREADING,
     "latencyMs": _SPREADING,
 }
-_ERRORS_BY_SHAPE: Final[Mapping[str, Explanation]] = {
-    "rollout": Explanation(
-        "A rolling update must lose no request.",
-        "Add a readiness probe and a preStop sleep, and finish open requests after SIGTERM.",
-    ),
-    "kill": Explanation(
-        "The other replicas must take over when one pod dies.",
-        "Add a readiness probe, and keep no state that only one pod has.",
-    ),
-}
-_RECOVERY_BY_SHAPE: Final[Mapping[str, str]] = {
-    "longOutage": "Reconnect without a limit on the attempts, and with a limit on the delay.",
-    "coldStart": "Retry the first connection, or exit so that Kubernetes restarts the container.",
-    "vanish": "Give each call a deadline, and detect dead connections with keepalives.",
-    "replace": "Give each call a deadline, and resolve the name again for each new connection.",
-    "slowSpike": "Bound the queues, and drop work whose client has given up.",
-}
 _LOGGED_OUT: Final = Explanation(
     "The fault logged the users out, and they stayed so. That is expected if it erased their sessions.",
     "Store the sessions durably. If real clients log in again after a 401, let the Locust file do so too.",
@@ -91,16 +66,17 @@ def explain(
     experiment: Experiment, trial: Trial, observation: Observation, violation: Violation
 ) -> Explanation:
     """Returns why the violation is a failure under this experiment, and its usual remedy."""
-    check, shape = violation.check, experiment.shape
+    check = violation.check
+    shape = experiment.shape
     explanation = _BY_CHECK.get(check, _OF_DATA if violation.is_proof else _OF_OTHER_BOUND)
-    if shape in locks.REMEDIES:
-        return Explanation("Only one client at a time may act under a lock.", locks.REMEDIES[shape])
+    if shape.explanation and not shape.scope:  # A lock's shape has only one way to fail.
+        return shape.explanation
     if check == "errorRate":
-        explanation = _ERRORS_BY_SHAPE.get(shape, explanation if violation.part else _OF_OTHER_BOUND)
+        explanation = shape.explanation or (explanation if violation.part else _OF_OTHER_BOUND)
     elif check == "recovered" and observation.ends_logged_out and (experiment.killed or experiment.wait_s):
         explanation = _LOGGED_OUT
     elif check == "recovered":
-        explanation = explanation._replace(remedy=_RECOVERY_BY_SHAPE.get(shape, explanation.remedy))
+        explanation = explanation._replace(remedy=shape.recovery_remedy or explanation.remedy)
     if trial.is_own(violation) and not violation.is_proof:
         return explanation._replace(rule=_OF_OTHER_BOUND.rule)
     return explanation

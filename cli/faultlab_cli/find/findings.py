@@ -4,9 +4,10 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from faultlab.sim.shrink import shrink_list
-from faultlab_cli.find.experiments import SEVERE_OUTAGES, Experiment
+from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.explanations import explain
 from faultlab_cli.find.observations import Observation, Violation
+from faultlab_cli.find.repairs import Repairs
 from faultlab_cli.find.results import PAIR, ExperimentResult, Finding, Results
 from faultlab_cli.find.session import Session
 from faultlab_cli.find.subject import Subject
@@ -24,7 +25,7 @@ class Run(NamedTuple):
     """One run of an experiment: what was done, and what it showed."""
 
     experiment: Experiment
-    cell: ExperimentResult
+    result: ExperimentResult
     trial: Trial
     observation: Observation
 
@@ -47,14 +48,17 @@ class _Known:
 class Findings:
     """The findings of one search."""
 
-    def __init__(self, subject: Subject, session: Session, results: Results) -> None:
-        self._subject, self._session, self._results = subject, session, results
+    def __init__(self, subject: Subject, session: Session, repairs: Repairs, results: Results) -> None:
+        self._subject = subject
+        self._session = session
+        self._repairs = repairs
+        self._results = results
         self._known: list[_Known] = []
 
-    def resume(self, experiment: Experiment, cell: ExperimentResult, trial: Trial) -> None:
+    def resume(self, experiment: Experiment, result: ExperimentResult, trial: Trial) -> None:
         """Remembers the finding that an earlier call made with this experiment, so that none repeats it."""
         for finding in self._results.findings:
-            if finding.number == cell.finding:
+            if finding.number == result.finding:
                 violation = Violation(finding.check, None, finding.message, is_proof=False)
                 self._known.append(_Known(finding, trial, experiment, violation, [violation]))
 
@@ -62,8 +66,8 @@ class Findings:
         """Returns a finding whose faults are all among the experiment's, which would therefore fail too."""
         for known in self._known:
             # Two shapes can have the same faults at different times.
-            is_comparable = len(known.trial.timeline) == 1 or experiment.shape == PAIR
-            needs_spike = known.trial.has_spike and not experiment.has_spike
+            is_comparable = len(known.trial.timeline) == 1 or experiment.shape is PAIR
+            needs_spike = known.trial.has_spike and not experiment.shape.has_spike
             if (
                 is_comparable
                 and not needs_spike
@@ -95,13 +99,18 @@ class Findings:
         return bool(known) and all(known)
 
     def follow_up(self, failure: Run) -> None:
-        """Marks the cell as failed, and makes a finding of each violation that no finding has yet."""
-        experiment, cell, trial, observation = failure
-        cell.outcome, cell.run, cell.reason, cell.suspicion = "failed", observation.folder.name, "", None
-        cell.shortened = trial.short_periods is not None
+        """Marks the experiment as failed, and makes a finding of each violation that no finding has yet."""
+        experiment, result, trial, observation = failure
+        result.outcome, result.run, result.reason, result.suspicion = (
+            "failed",
+            observation.folder.name,
+            "",
+            None,
+        )
+        result.shortened = trial.short_periods is not None
         for violation in _select_reported(failure):
             finding = self.find_known(experiment, trial, violation) or self.report(failure, violation)
-            cell.finding = cell.finding or finding.number
+            result.finding = result.finding or finding.number
 
     def report(self, failure: Run, violation: Violation) -> Finding:
         """Adds a finding, and writes its Scenario. `refine_next` shrinks and repeats it later."""
@@ -122,7 +131,7 @@ class Findings:
             rule=rule,
             remedy=remedy,
         )
-        if experiment.killed and not self._subject.is_disposable:
+        if experiment.killed and not self._subject.is_created_per_run:
             self._results.notes.append(
                 f"Before you repeat finding {number}, delete the pods that it kills. The kubelet delays "
                 "each further restart of a container, which would count against the recovery."
@@ -162,7 +171,7 @@ class Findings:
         for _ in range(MAX_CONFIRMATION_ATTEMPTS):
             if finding.runs == CONFIRMATIONS:
                 break
-            self._session.restore()
+            self._repairs.restore()
             if not self._session.can_repeat(experiment, trial):
                 break
             repeated = self._session.run(trial, f"confirm-{number}", experiment, f"Repeat finding {number}")
@@ -185,7 +194,7 @@ class Findings:
             if tuple(kept) in passed or set(kept) <= experiment.preparations:
                 return False
             smaller = trial.select_faults(kept)
-            self._session.restore()
+            self._repairs.restore()
             if not self._session.can_repeat(experiment, smaller):
                 is_decided = False
                 return False
@@ -252,7 +261,7 @@ def _get_cause(experiment: Experiment, check: str) -> str:
     """
     if check == "errorRate" and any(bound["check"] == check for bound in experiment.bounds):
         return experiment.title
-    return experiment.component or (experiment.title if experiment.shape == PAIR else experiment.shape)
+    return experiment.component or (experiment.title if experiment.shape is PAIR else experiment.shape.name)
 
 
 def _has_same_cause(experiment: Experiment, earlier: Experiment, check: str) -> bool:
@@ -260,7 +269,7 @@ def _has_same_cause(experiment: Experiment, earlier: Experiment, check: str) -> 
 
     Each caller of a component handles its failures by itself, so only the same link explains a link.
     """
-    if earlier.shape in SEVERE_OUTAGES and experiment.shape != earlier.shape and check == RECOVERED:
+    if earlier.shape.is_severe and experiment.shape is not earlier.shape and check == RECOVERED:
         return False
     if experiment.is_on_link and experiment.target != earlier.target:
         return False

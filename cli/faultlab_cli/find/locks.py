@@ -4,27 +4,34 @@ A fault at a random moment rarely meets a holder, so each experiment pauses the 
 Either the pause outlasts the lease, or the servers get a reason to forget the lock while the lease is valid.
 """
 
-from collections.abc import Mapping
 from typing import Final
 
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import build_timeline
-from faultlab_operator.faults.shapes import SHAPES, Aim, Step
+from faultlab_operator.faults.shapes import SHAPES, Aim, Explanation, Shape, Step
 from faultlab_operator.systems.locks import MUTUAL_EXCLUSION, STALE_WRITES_REFUSED
 from faultlab_operator.systems.locks.members import HOLDER, get_locker_names, list_server_names
 from faultlab_operator.systems.locks.resource import Backend, LockComparisonSpec
 
-PAUSED_HOLDER: Final = "pausedHolder"
-CLOCK_JUMP: Final = "clockJump"
-FORGETFUL_RESTART: Final = "forgetfulRestart"
-REMEDIES: Final[Mapping[str, str]] = {
-    PAUSED_HOLDER: "Use a lock that gives fencing tokens, and let the resource refuse an older token.",
-    CLOCK_JUMP: "Use a lock with a monotonic clock and fencing tokens, such as etcd's.",
-    FORGETFUL_RESTART: "Sync each lock to disk, or keep a restarted server out of service for a lease.",
-}
-"""The usual remedy for a failure, by shape."""
+_RULE: Final = "Only one client at a time may act under a lock."
+PAUSED_HOLDER: Final = Shape(
+    "pausedHolder",
+    explanation=Explanation(
+        _RULE, "Use a lock that gives fencing tokens, and let the resource refuse an older token."
+    ),
+)
+CLOCK_JUMP: Final = Shape(
+    "clockJump",
+    explanation=Explanation(_RULE, "Use a lock with a monotonic clock and fencing tokens, such as etcd's."),
+)
+FORGETFUL_RESTART: Final = Shape(
+    "forgetfulRestart",
+    explanation=Explanation(
+        _RULE, "Sync each lock to disk, or keep a restarted server out of service for a lease."
+    ),
+)
 
 TURN_S: Final = 4
 """The time allowed for a client to get a lock that others compete for."""
@@ -74,7 +81,7 @@ def _build_paused_holder(name: str, spec: LockComparisonSpec, backend: Backend) 
     )
 
 
-def _build_server_fault(shape: str, name: str, spec: LockComparisonSpec, backend: Backend) -> Experiment:
+def _build_server_fault(shape: Shape, name: str, spec: LockComparisonSpec, backend: Backend) -> Experiment:
     """Returns the experiment that hits the servers on which a valid lease rests."""
     holder, servers = get_locker_names(name, backend)[HOLDER], list(list_server_names(name, backend))
     pause = _pause_before_write(holder, spec, restartAfter=f"{round(VALID_SHARE * spec.lease.ms)}ms")
@@ -89,7 +96,7 @@ def _build_server_fault(shape: str, name: str, spec: LockComparisonSpec, backend
         steps += SHAPES["partition"].build(aim)
         servers, phrase = servers[:1], "one server of redlock"
         condition += " on a bare majority"
-    if shape == CLOCK_JUMP:
+    if shape is CLOCK_JUMP:
         (fault,) = SHAPES["clock"].build(Aim({"members": servers}, 2))
         title = f"Move the clock of {phrase} an hour ahead, {condition}"
     else:

@@ -136,17 +136,17 @@ def _build_tables(experiments: Sequence[ExperimentResult]) -> Iterator[Table]:
     """Yields the grids as tables that fit a terminal."""
     for grid in list_grids(experiments, MAX_GRID_COLUMNS):
         table = Table("", *grid.targets, box=None)
-        for shape, cells in grid.rows.items():
-            table.add_row(shape, *map(_format_cell, cells))
+        for shape, row in grid.rows.items():
+            table.add_row(shape, *map(_format_mark, row))
         yield table
 
 
-def _format_cell(cell: ExperimentResult | None) -> Text:
+def _format_mark(result: ExperimentResult | None) -> Text:
     """Returns the mark for an experiment's outcome. It is empty if the shape does not apply to the target."""
-    if cell is None:
+    if result is None:
         return Text()
-    mark, style = MARKS[cell.outcome], _OUTCOME_STYLES[cell.outcome]
-    return Text(f"{mark} {cell.finding}" if cell.finding else mark, style)
+    mark, style = MARKS[result.outcome], _OUTCOME_STYLES[result.outcome]
+    return Text(f"{mark} {result.finding}" if result.finding else mark, style)
 
 
 def render_junit(results: Results) -> bytes:

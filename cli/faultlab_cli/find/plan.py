@@ -28,7 +28,11 @@ def describe_plan(
 
     `generated_load` has the lines that say what the load does, if the lab generates it.
     """
-    whose = "its own copy of the system" if subject.is_disposable or subject.is_copy else "the running system"
+    whose = (
+        "its own copy of the system"
+        if subject.is_created_per_run or subject.is_copy
+        else "the running system"
+    )
     yield f"Plan for {whose} in namespace {subject.namespace}, within {budget}:"
     yield f"  {_describe_load(subject, generated_load)}"
     yield from (f"    {line}" for line in generated_load[1:])
@@ -47,7 +51,7 @@ def describe_plan(
         shapes: dict[str, list[str]] = {}
         for experiment in planned:
             if experiment.target == experiment.component:
-                shapes.setdefault(experiment.target, []).append(experiment.shape)
+                shapes.setdefault(experiment.target, []).append(experiment.shape.name)
         yield from (f"    {workload}: {', '.join(names)}" for workload, names in shapes.items())
         yield "    A workload gets longOutage, vanish and replace only if another workload calls it."
         if not subject.missing_consent_to_replace:
@@ -56,7 +60,7 @@ def describe_plan(
     if not subject.is_lock_comparison:
         yield "  Combine pairs of the faults that it survives."
     yield f"  By the manifests: {describe_size(subject, experiments, None)}"
-    if not subject.is_disposable:
+    if not subject.is_created_per_run:
         if restartable := subject.list_restartable(rule):
             yield f"  If a fault leaves it broken, restart {join_names(restartable)} as needed."
         yield "Data:"
@@ -66,7 +70,7 @@ def describe_plan(
         files = "in logs and caches" if subject.is_copy else "in plain files in /tmp or outside a volume"
         yield f"  Data in an HTTP service's memory, or {files},"
         yield "  cannot be seen. If a workload has such data, name it with --protect."
-    refused = [(experiment, experiment.refusal) for experiment in experiments if experiment.refusal]
+    refused = [experiment.to_result() for experiment in experiments if experiment.refusal]
     yield from describe_skipped("Not planned", refused)
     yield from subject.source.notes
 
@@ -84,11 +88,11 @@ def describe_size(subject: Subject, experiments: Sequence[Experiment], control: 
     )
 
 
-def describe_skipped(heading: str, skipped: Sequence[tuple[Experiment | ExperimentResult, str]]) -> list[str]:
-    """Returns a sentence for each reason why experiments are not run. `skipped` has each with its reason."""
+def describe_skipped(heading: str, skipped: Sequence[ExperimentResult]) -> list[str]:
+    """Returns a sentence for each reason why experiments are not run."""
     names: dict[str, list[str]] = {}
-    for experiment, reason in skipped:
-        names.setdefault(reason, []).append(f"{experiment.shape}: {experiment.target}")
+    for result in skipped:
+        names.setdefault(result.reason, []).append(f"{result.shape}: {result.target}")
     return [f"{heading} ({', '.join(names[reason])}), because {reason}." for reason in names]
 
 
@@ -122,15 +126,15 @@ def _describe_load(subject: Subject, generated_load: Sequence[str]) -> str:
 
 def _describe_data(workload: Workload, rule: DataRule) -> str:
     """Returns whether the workload may be restarted and why, as the rest of a sentence about it."""
-    holdings, permission = rule.assess(workload)
-    seen = holdings[0].description if holdings else ""
+    hints, permission = rule.assess(workload)
+    seen = hints[0].description if hints else ""
     if permission == "created":
         return "may be restarted: find creates it"
     if permission == "withheld":
         return "is not restarted: --protect names it"
     if permission == "granted":
         return f"may be restarted, and may lose its data, as you have permitted{f' ({seen})' if seen else ''}"
-    if not holdings:
+    if not hints:
         files = " and no database file" if rule.search else ""
         return f"may be restarted: it runs no store, and has no volume for data{files}"
     if rule.permits(workload, Harm.REPLACEMENT):
@@ -139,7 +143,7 @@ def _describe_data(workload: Workload, rule: DataRule) -> str:
         return f"may be killed, which its data outlasts, but its pods are not replaced: {seen}"
     if rule.is_copy:
         return f"is restarted by no fault: {seen}"
-    if holdings[0].cause == "unsearched":
+    if hints[0].cause == "unsearched":
         return f"is not restarted, unless a later search shows that it is safe: {seen}"
     return f"is not restarted, because it may lose data: {seen}"
 

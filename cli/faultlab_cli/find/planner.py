@@ -12,60 +12,46 @@ from faultlab_cli.discovery.harms import list_liveness_probes
 from faultlab_cli.discovery.storage import list_data_mounts
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_cli.find.experiments import (
-    FAST_FAILURES,
     FAULT_S,
     MAX_FAULT_S,
     OPERATIONS_MARGIN,
-    SILENCES,
-    SLOWDOWNS,
-    WRITTEN,
     Experiment,
     build_experiment,
 )
 from faultlab_cli.find.locks import list_lock_experiments
 from faultlab_cli.find.observations import Observation
+from faultlab_cli.find.results import WRITTEN
 from faultlab_cli.find.services import ServicePlanner
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import Entry
-from faultlab_operator.faults.shapes import Aim
+from faultlab_operator.faults.shapes import SERVICE_SHAPES, SHAPES, Aim, Shape
 
-STORE_SHAPES: Final = (
-    "partition",
-    "killAndRestart",
-    "powerFailure",
-    "killDuringPartition",
-    "killAfterPartition",
-    "pause",
-    "clock",
+STORE_SHAPES: Final = tuple(
+    SHAPES[name]
+    for name in (
+        "partition",
+        "killAndRestart",
+        "powerFailure",
+        "killDuringPartition",
+        "killAfterPartition",
+        "pause",
+        "clock",
+    )
 )
-SERVICE_SHAPES: Final = (
-    "fail",
-    "reset",
-    "hang",
-    "partition",
-    "loseResponse",
-    "coldStart",
-    "longOutage",
-    "vanish",
-    "rollout",
-    "kill",
-    "rateLimit",
-    "slow",
-    "slowSpike",
-    "replace",
-    "pause",
-    "clock",
-)
-"""Each list has the shapes that find the most first."""
+"""The shapes that have found the most come first."""
 FAILOVER_S: Final = 25
 """How long a store's leader is cut off or paused. Kafka and MongoDB need about 20 s to replace it."""
-_KILLING_SHAPES: Final = (
-    "kill",
-    "killAndRestart",
-    "powerFailure",
-    "killDuringPartition",
-    "killAfterPartition",
-)
+
+
+class _Rank(NamedTuple):
+    """The reasons to try an experiment later, the weightiest first."""
+
+    lacks_fast_failure: bool
+    has_had_its_turn: bool
+    is_repeat: bool
+    is_needless_repeat: bool
+    uses_of_shape: int
+    can_wait: bool
 
 
 class _Role(NamedTuple):
@@ -86,7 +72,7 @@ def list_experiments(
     rule = subject.build_data_rule(control.not_http if control else (), allows_data_loss=allows_data_loss)
     if subject.is_lock_comparison:
         experiments = list_lock_experiments(subject)
-        shapes: Sequence[str] = [experiment.shape for experiment in experiments]
+        shapes: Sequence[Shape] = [experiment.shape for experiment in experiments]
     elif subject.is_service and subject.members:
         shapes = SERVICE_SHAPES
         experiments = list(ServicePlanner(subject, control, rule).list_all())
@@ -115,19 +101,21 @@ def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
     """
     remaining, ordered = list(experiments), []
     untouched = {experiment.component for experiment in experiments if experiment.is_on_link}
-    unprobed = {experiment.target for experiment in experiments if experiment.shape in FAST_FAILURES}
-    by_shape: Counter[str] = Counter()
+    unprobed = {experiment.target for experiment in experiments if experiment.shape.symptom == "errors"}
+    by_shape: Counter[Shape] = Counter()
     by_component: Counter[str] = Counter()
 
-    def rank(experiment: Experiment) -> tuple[bool, bool, bool, bool, int, bool]:
-        is_too_early = experiment.shape in (*SILENCES, *SLOWDOWNS) and experiment.target in unprobed
+    def rank(experiment: Experiment) -> _Rank:
+        is_too_early = experiment.shape.symptom in ("silence", "slowness") and experiment.target in unprobed
         has_had_its_turn = bool(untouched) and by_component[experiment.component] >= 2
         uses = by_shape[experiment.shape]
-        is_first_probe = experiment.component in untouched and experiment.shape in FAST_FAILURES
-        is_second_probe = experiment.shape in FAST_FAILURES and experiment.target not in unprobed
+        is_first_probe = experiment.component in untouched and experiment.shape.symptom == "errors"
+        is_second_probe = experiment.shape.symptom == "errors" and experiment.target not in unprobed
         is_repeat = uses > 0 or (is_second_probe and bool(unprobed))
-        can_wait = is_repeat and experiment.shape not in ("kill", "rollout")
-        return is_too_early, has_had_its_turn, is_repeat, is_repeat and not is_first_probe, uses, can_wait
+        can_wait = is_repeat and experiment.shape not in (SHAPES["kill"], SHAPES["rollout"])
+        return _Rank(
+            is_too_early, has_had_its_turn, is_repeat, is_repeat and not is_first_probe, uses, can_wait
+        )
 
     while remaining:
         chosen = min(remaining, key=rank)
@@ -136,7 +124,7 @@ def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
         by_shape[chosen.shape] += 1
         by_component[chosen.component] += 1
         untouched.discard(chosen.component)
-        if chosen.shape in FAST_FAILURES:
+        if chosen.shape.symptom == "errors":
             unprobed.discard(chosen.target)
     return ordered
 
@@ -174,23 +162,23 @@ def _list_for_store(subject: Subject, control: Observation | None) -> Iterator[E
     container = choose_container(subject.members)
     has_liveness_probe = any(map(list_liveness_probes, subject.members))
     for shape in STORE_SHAPES:
-        is_partition = shape in ("partition", "killDuringPartition", "killAfterPartition")
-        if is_partition and members == 1:
+        if shape.partitions and members == 1:
             continue
-        for role in [everyone] if shape == "powerFailure" else roles:
-            deposes = members > 1 and role.name != "follower" and (is_partition or shape == "pause")
+        isolates = shape.partitions or shape.pauses
+        for role in [everyone] if shape is SHAPES["powerFailure"] else roles:
+            deposes = members > 1 and role.name != "follower" and isolates
             duration_s = max(short_s, FAILOVER_S) if deposes else short_s
             aim = Aim(
                 role.target, duration_s, container=container, data_path=_find_data_path(subject.members)
             )
-            may_restart = has_liveness_probe and (shape == "pause" or is_partition)
+            may_restart = has_liveness_probe and isolates
             yield replace(
                 build_experiment(shape, role.name, role.phrase, aim),
-                killed=("",) if shape in _KILLING_SHAPES else (),
+                killed=("",) if shape.kills else (),
                 restarts=int(may_restart),
-                blocks_all_clients=shape == "pause" and members == 1,
+                blocks_all_clients=shape.pauses and members == 1,
                 start_s=max((member.ready_after_s or 0 for member in subject.members), default=0),
-                deposes_leader=deposes and role.name == "leader" and shape in ("partition", "pause"),
+                deposes_leader=deposes and role.name == "leader" and not shape.kills,
             )
 
 

@@ -5,8 +5,7 @@ from typing import Final
 from urllib.parse import quote
 
 from faultlab_cli.find import summary
-from faultlab_cli.find.experiments import WRITTEN
-from faultlab_cli.find.results import PAIR, Results
+from faultlab_cli.find.results import Results
 from faultlab_cli.find.runner import RUNS_FOLDER
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_operator.report.call_graph import Part, draw_call_graph
@@ -38,7 +37,7 @@ def render_report(results: Results) -> str:
         drawing=draw_call_graph(parts, links) if links else "",
         findings=[(finding, summary.describe_finding(finding)) for finding in results.findings],
         grids=grids,
-        combined=[cell for cell in results.experiments if cell.shape in (WRITTEN, PAIR) and cell.run],
+        combined=[result for result in results.experiments if result.is_combined and result.run],
         notes=[*summary.describe_gaps(results), *results.notes],
         marks=summary.MARKS,
         legend=summary.LEGEND,
@@ -49,16 +48,16 @@ def render_report(results: Results) -> str:
 
 def _summarize(results: Results, target: str) -> Part:
     """Returns how a target fared. It is green only if it survived each permitted fault that suits it."""
-    cells = [cell for cell in results.singles if cell.target == target and cell.suitable]
-    outcomes = [cell.outcome for cell in cells]
+    tested = [result for result in results.singles if result.target == target and result.suitable]
+    outcomes = [result.outcome for result in tested]
     survived = outcomes.count("survived")
     if "failed" in outcomes:
         outcome = "failed"
-    elif "inconclusive" in outcomes or any(cell.suspicion for cell in cells):
+    elif "inconclusive" in outcomes or any(result.suspicion for result in tested):
         outcome = "inconclusive"
     else:
         outcome = "survived" if set(outcomes) == {"survived"} else "notTried"
     untried = outcomes.count("notTried")
-    caption = f"survived {survived} of {len(cells) - untried}{f', {untried} left' if untried else ''}"
-    findings = sorted({cell.finding for cell in cells if cell.finding})
-    return Part(target, _TONES[outcome], caption if untried < len(cells) else "not tried", findings)
+    caption = f"survived {survived} of {len(tested) - untried}{f', {untried} left' if untried else ''}"
+    findings = sorted({result.finding for result in tested if result.finding})
+    return Part(target, _TONES[outcome], caption if untried < len(tested) else "not tried", findings)

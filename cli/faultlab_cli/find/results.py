@@ -5,9 +5,13 @@ from typing import Final, Literal
 
 import msgspec
 
+from faultlab_operator.faults.shapes import Shape
+
 RESULTS_FILE: Final = "find.json"
-PAIR: Final = "pair"
-"""The `shape` of an experiment that combines two others."""
+PAIR: Final = Shape("pair")
+"""The shape of an experiment that combines two others."""
+WRITTEN: Final = Shape("timeline")
+"""The shape of the experiment that runs the Scenario's own timeline."""
 
 Outcome = Literal["survived", "failed", "inconclusive", "notTried"]
 State = Literal["unfinished", "stopped", "finished"]
@@ -16,7 +20,7 @@ Doubt = Literal["unfinished", "stopped", "suspicion", "nothingTested", "mostlyIn
 
 
 class ExperimentResult(msgspec.Struct, rename="camel"):
-    """One cell of the grid of shapes and targets, or one pair."""
+    """What became of one shape on one target, or of one pair."""
 
     shape: str
     target: str
@@ -40,6 +44,15 @@ class ExperimentResult(msgspec.Struct, rename="camel"):
     """Whether its outcome rests on a run with shortened periods."""
     unaffected_endpoints: list[str] | None = None
     """The endpoints that worked while its link failed fast. None for other faults."""
+
+    @property
+    def is_pair(self) -> bool:
+        return self.shape == PAIR.name
+
+    @property
+    def is_combined(self) -> bool:
+        """Whether it is a pair or the Scenario's own timeline, which have no place in the grid."""
+        return self.shape in (PAIR.name, WRITTEN.name)
 
     @property
     def is_decided(self) -> bool:
@@ -132,21 +145,21 @@ class Results(msgspec.Struct, rename="camel"):
     @property
     def singles(self) -> list[ExperimentResult]:
         """The permitted experiments that are not pairs."""
-        return [cell for cell in self.experiments if cell.permitted and cell.shape != PAIR]
+        return [result for result in self.experiments if result.permitted and not result.is_pair]
 
     @property
     def is_complete(self) -> bool:
         """Whether every permitted single fault was tried."""
-        return all(cell.outcome != "notTried" for cell in self.singles)
+        return all(result.outcome != "notTried" for result in self.singles)
 
     @property
     def doubt(self) -> Doubt | None:
         """Why the lack of a finding would prove too little; None if it would not."""
         if self.state != "finished":
             return self.state
-        if any(cell.suspicion for cell in self.experiments):
+        if any(result.suspicion for result in self.experiments):
             return "suspicion"
-        if not any(cell.outcome == "survived" for cell in self.experiments):
+        if not any(result.outcome == "survived" for result in self.experiments):
             return "nothingTested"
         # Many pairs of a few survivors must not make up for the single faults.
         if _are_mostly_inconclusive(self.singles) or _are_mostly_inconclusive(self.experiments):
@@ -163,5 +176,5 @@ class Results(msgspec.Struct, rename="camel"):
 
 def _are_mostly_inconclusive(experiments: Sequence[ExperimentResult]) -> bool:
     """Returns whether more than half of the suitable faults that were tried stayed Inconclusive."""
-    outcomes = [cell.outcome for cell in experiments if cell.suitable and cell.outcome != "notTried"]
+    outcomes = [result.outcome for result in experiments if result.suitable and result.outcome != "notTried"]
     return 2 * outcomes.count("inconclusive") > len(outcomes)

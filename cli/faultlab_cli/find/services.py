@@ -24,13 +24,11 @@ from faultlab_cli.find.results import Link
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.trials import RECOVERY_S
 from faultlab_operator.common.containers import MESH_SIDECARS
-from faultlab_operator.faults.shapes import POD_START_S, Aim
+from faultlab_operator.faults.shapes import POD_START_S, SERVICE_SHAPES, SHAPES, Aim, Shape
 from faultlab_operator.resources.duration import Duration
 
 UNPROBED_START_S: Final = 10
 """The time allowed for a container to start, if no readiness probe says how long that takes."""
-MAX_AMPLIFICATION: Final = "4.5"
-"""Three retries of each call are an ordinary policy. More calls than that are a retry storm."""
 LONG_OUTAGE_S: Final = 40
 """Many clients give up reconnecting after 30 s."""
 VANISH_S: Final = 6
@@ -153,36 +151,29 @@ class ServicePlanner:
             is_grpc=protocol == "gRPC",
         )
         name, worker = Link(caller.name, callee.name).name, self._name_worker(caller)
-        bounds: dict[str, list[Document]] = {
-            "fail": [{"check": "amplification", "atMost": MAX_AMPLIFICATION}],
-            "rateLimit": [{"check": "retryAfterHonored"}],
-        }
-        http_shapes = ("fail", "rateLimit", "hang") if protocol else ()
-        for shape in ("reset", "partition", "loseResponse", "slow", *http_shapes):
-            # Some calls must get through, or nothing that an audit could check would be acknowledged.
-            percent = 50 if shape == "loseResponse" else None
-            experiment = replace(
-                build_experiment(shape, name, name, replace(aim, percent=percent)),
-                component=callee.name,
-                bounds=bounds.get(shape, ()),
-                worker=worker,
-                dependents=self._find_dependents(caller),
-            )
-            yield experiment
-            if shape == "slow" and self._may_spike:
-                title = f"{experiment.title}, under a spike of load"
-                yield replace(experiment, shape="slowSpike", title=title, has_spike=True)
+        scopes = ("link", "httpLink") if protocol else ("link",)
+        for shape in SERVICE_SHAPES:
+            if shape.scope in scopes and (self._may_spike or not shape.has_spike):
+                yield replace(
+                    build_experiment(shape, name, name, replace(aim, percent=shape.percent)),
+                    component=callee.name,
+                    bounds=shape.bounds,
+                    worker=worker,
+                    dependents=self._find_dependents(caller),
+                )
         if caller.kind != "Pod":
             start_s = _get_start_s(caller)
             cold_start = self._build_outage(
-                "coldStart", callee, replace(aim, duration_s=max(start_s, UNPROBED_START_S), start_s=start_s)
+                SHAPES["coldStart"],
+                callee,
+                replace(aim, duration_s=max(start_s, UNPROBED_START_S), start_s=start_s),
             )
             title = f"Start {caller.name} while {callee.name} is down"
             # To exit and be restarted is a sound way of waiting for a dependency.
             cold_start = replace(cold_start, target=name, title=title, restarts=None, worker=worker)
             yield self._mark_as_replacing(cold_start, caller)
 
-    def _build_outage(self, shape: str, dependency: Workload, aim: Aim) -> Experiment:
+    def _build_outage(self, shape: Shape, dependency: Workload, aim: Aim) -> Experiment:
         """Returns an experiment that kills all pods of a dependency, or cuts them off to spare their data."""
         kills = dependency.restarts_containers and self._rule.permits(dependency, Harm.KILL)
         all_pods = {**aim.target, "mode": "all"}
@@ -195,7 +186,7 @@ class ServicePlanner:
             build_shorter=None,
         )
 
-    def _build_on(self, workload: Workload, shape: str, aim: Aim, phrase: str | None = None) -> Experiment:
+    def _build_on(self, workload: Workload, shape: Shape, aim: Aim, phrase: str | None = None) -> Experiment:
         """Returns the experiment that applies a shape to pods of the workload."""
         dependents = self._find_dependents(workload)
         workers = filter(None, map(self._name_worker, [workload, *dependents]))
@@ -203,7 +194,8 @@ class ServicePlanner:
             build_experiment(shape, workload.name, phrase or workload.name, aim),
             component=workload.name,
             worker=next(workers, ""),
-            dependents=() if shape == "clock" else dependents,
+            dependents=dependents,
+            bounds=shape.bounds,
         )
 
     def _aim_at_one_pod(self, workload: Workload, duration_s: float) -> tuple[Aim, str]:
@@ -217,7 +209,7 @@ class ServicePlanner:
         aim, phrase = self._aim_at_one_pod(workload, self._fault_s)
         is_front, start_s = workload is self._subject.front, _get_start_s(workload)
         if workload.restarts_containers:
-            kill = self._build_on(workload, "kill", aim, phrase)
+            kill = self._build_on(workload, SHAPES["kill"], aim, phrase)
             if is_front and workload.replicas > 1:
                 # The errors of the first moment would be a larger share of a shorter fault.
                 bound = {"check": "errorRate", "during": "fault", "atMost": OUTAGE}
@@ -225,14 +217,16 @@ class ServicePlanner:
             # New connections would reach the dead pod in the moment before it leaves the Service.
             yield replace(kill, killed=(workload.name,), start_s=start_s, reconnects=not is_front)
         pause, may_restart = (
-            self._build_on(workload, "pause", aim, phrase),
+            self._build_on(workload, SHAPES["pause"], aim, phrase),
             bool(list_liveness_probes(workload)),
         )
         yield replace(pause, restarts=int(may_restart), start_s=workload.ready_after_s or 0)
-        yield self._build_on(workload, "clock", aim, phrase)
+        for shape in SERVICE_SHAPES:
+            if shape.scope == "pod":  # The pod goes on serving, so no caller loses it.
+                yield replace(self._build_on(workload, shape, aim, phrase), dependents=())
         if (workload.rolls or workload.owner) and not workload.store:
             any_pod = Aim({**aim.target, "mode": "one"}, POD_START_S + start_s)
-            rollout = self._build_on(workload, "rollout", any_pod)
+            rollout = self._build_on(workload, SHAPES["rollout"], any_pod)
             if not (workload.recreates or (workload.kind != "Deployment" and workload.replicas == 1)):
                 rollout = replace(rollout, bounds=[_NO_ERRORS])
             if workload.owner:
@@ -242,12 +236,12 @@ class ServicePlanner:
 
     def _list_for_dependency(self, workload: Workload) -> Iterator[Experiment]:
         """Yields the experiments that take a workload away from its callers."""
-        yield self._build_outage("longOutage", workload, Aim(self._targets[workload], LONG_OUTAGE_S))
+        yield self._build_outage(SHAPES["longOutage"], workload, Aim(self._targets[workload], LONG_OUTAGE_S))
         if workload.kind == "Pod":
             return  # Nothing would replace it.
-        for shape, duration_s in (("replace", POD_START_S + _get_start_s(workload)), ("vanish", VANISH_S)):
+        for name, duration_s in (("replace", POD_START_S + _get_start_s(workload)), ("vanish", VANISH_S)):
             aim, phrase = self._aim_at_one_pod(workload, duration_s)
-            yield self._mark_as_replacing(self._build_on(workload, shape, aim, phrase), workload)
+            yield self._mark_as_replacing(self._build_on(workload, SHAPES[name], aim, phrase), workload)
 
     def _mark_as_replacing(self, experiment: Experiment, workload: Workload) -> Experiment:
         """Returns the experiment with the time and the consent that replacing the workload's pods needs."""

@@ -1,4 +1,4 @@
-"""Runs the trials of a search within its budget, and keeps the subject healthy between them."""
+"""Runs the trials of a search within its budget, and remembers in what state each leaves the subject."""
 
 import math
 import random
@@ -7,28 +7,21 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, Protocol
 
-from faultlab.text import join_names
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
-from faultlab_cli.find.experiments import SEVERE_OUTAGES, Experiment
+from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.observations import Health, Observation
 from faultlab_cli.find.results import Finding, Results
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, get_length_s
-from faultlab_cli.find.trials import RECOVERY_S, ShortPeriods, Trial, TrialBuilder
+from faultlab_cli.find.trials import RECOVERY_S, Trial
 from faultlab_operator.judge.steady.catalog import OBSERVATION_S, RECOVERED, RESTARTS
 
 MAX_RUNS: Final = 2000
-MAX_HEALTH_CHECKS: Final = 3
-"""How many runs in a row may leave the health unknown before the search stops."""
 BACKOFF_S: Final = (0, 10, 20, 40)
 """How long the kubelet delays a container's first four restarts. No new experiment causes a fifth."""
 USUAL_CONTROL_S: Final = 15
 """The length of a run without faults, until it has been measured."""
-_RESTART_NOTE: Final = (
-    "A fault left the system broken until it was restarted. `faultlab run` restarts nothing, so a "
-    "reproducer may leave it broken too."
-)
 
 
 class Runner(Protocol):
@@ -67,10 +60,6 @@ class Stopped(Exception):
     """The search cannot go on. The message says why."""
 
 
-class Damaged(Stopped):
-    """The system was seen to be damaged, and has not been seen healthy since."""
-
-
 class OutOfTime(Exception):
     """A run was abandoned, because it would have outlasted the budget."""
 
@@ -88,24 +77,22 @@ class Session:
         runner: Runner,
         recorder: Recorder,
         results: Results,
-        builder: TrialBuilder,
         clock: Callable[[], float],
         *,
         allows_data_loss: bool = False,
     ) -> None:
         self._allows_data_loss = allows_data_loss
         self._subject, self._runner, self._recorder, self._results = subject, runner, recorder, results
-        self._builder, self._clock, self._started = builder, clock, clock()
+        self._clock = clock
+        self._started = clock()
         self.rng = random.Random(results.seed)
         self.control: Observation | None = None
         """The first run without faults, once it has come to a Pass or a finding."""
-        self._restarts = {} if subject.is_disposable else runner.count_recent_restarts()
-        self._health: Health = "healthy"
+        self._restarts = {} if subject.is_created_per_run else runner.count_recent_restarts()
+        self.health: Health = "healthy"
         """What the latest run has shown of the subject's health."""
-        self.data_loss: Observation | None = None
-        """The health check of the latest `restore` that proved lost or wrong data, if any."""
         self._has_needed_restart = False
-        self._last_target = ""
+        self.last_target = ""
         """The workload whose pods the latest fault hit; empty if it hit a link."""
 
     @property
@@ -122,7 +109,7 @@ class Session:
     def run(
         self, trial: Trial, label: str, experiment: Experiment | None = None, purpose: str = ""
     ) -> Observation:
-        """Runs a trial. If it is an `experiment`'s, the subject is first proven to be healthy.
+        """Runs a trial. If it is an `experiment`'s, the subject must have been restored first.
 
         Raises OutOfTime or Stopped.
         """
@@ -131,23 +118,23 @@ class Session:
         if self._results.runs >= MAX_RUNS:
             raise Stopped(f"a search has at most {MAX_RUNS} runs")
         if experiment is not None:
-            self.restore()
+            assert self.health == "healthy"
             # Every fault passes here, also when it is repeated or shrunk, and data may have appeared by then.
             if refusal := experiment.find_refusal(self.data_rule, trial.timeline):
                 raise Stopped(f'"{trial.title}" was not run, because {refusal}')
             backoff_s = self.get_backoff_s(experiment)
             delay_s = 2 * BACKOFF_S[-1] if backoff_s is None else backoff_s
-            if experiment.shape in SEVERE_OUTAGES:  # The delay begins with the kill, and not with the heal.
+            if experiment.shape.is_severe:  # The delay begins with the kill, and not with the heal.
                 delay_s = max(0, delay_s - int(get_length_s(trial.timeline[:1]) - START_S))
             recovery_s = None if trial.recovery_s is None else trial.recovery_s + delay_s
             trial = replace(trial, recovery_s=recovery_s, wait_s=trial.wait_s + delay_s)
         name = f"find-{self._results.name}"
         self._results.runs += 1
         scenario = trial.write_into(self._subject.source.applied, name, self.control_s)
-        is_lasting = bool(trial.timeline) and not self._subject.is_disposable
+        is_lasting = bool(trial.timeline) and not self._subject.is_created_per_run
         if is_lasting and experiment is not None:
-            self._health = "unknown"
-            self._last_target = "" if experiment.is_on_link else experiment.component
+            self.health = "unknown"
+            self.last_target = "" if experiment.is_on_link else experiment.component
         observation = self._runner.run(scenario, label, self._get_time_left_s() if experiment else math.inf)
         if self._subject.search:
             self._subject.search.expire()
@@ -157,7 +144,7 @@ class Session:
         earlier_restarts = self._restarts
         if is_lasting and experiment is not None:
             self._restarts = self._runner.count_recent_restarts()
-            self._health = _assess_health(experiment, trial, observation)
+            self.health = _assess_health(experiment, trial, observation)
         self._results.exception = self._results.exception or observation.exception
         self.save()
         self._recorder.show_run(purpose or trial.title, observation)
@@ -168,8 +155,8 @@ class Session:
         """Returns the observation without its lost data, if a crash took files that Docker would keep."""
         has_crashed = any(violation.check == RESTARTS for violation in observation.violations)
         for member in self._subject.members if has_crashed and observation.proofs else ():
-            is_disposable = self._allows_data_loss or member.name in self._subject.disposable
-            if member.name in restarted and not is_disposable and self.data_rule.find_container_file(member):
+            may_lose_data = self._allows_data_loss or member.name in self._subject.disposable
+            if member.name in restarted and not may_lose_data and self.data_rule.find_container_file(member):
                 self._results.add_note(
                     f"Data that was lost in a crash is no finding, because {member.name} writes files that "
                     "only Docker keeps in a restart."
@@ -183,113 +170,11 @@ class Session:
         self._subject = subject
         self._started = self._clock()
 
-    def doubt_health(self) -> None:
-        """Makes the next `restore` check a running subject, although its latest run has passed."""
-        if self._health == "healthy" and not self._subject.is_disposable:
-            self._health = "unknown"
-
-    def restore(self) -> bool:
-        """Proves by a run without faults that the subject is healthy, if the last run left that open.
-
-        Returns whether it had to be reset for that. Raises Damaged if it stays damaged, and Stopped if
-        its health stays unknown.
-        """
-        self.data_loss = None
-        if self._health == "healthy":
-            return False
-        trial = self._builder.build_control("Check that the system is healthy", self.draw_seed())
-        health: Health = self._health
-        reason = "it had not recovered when the run ended"
-        # If nothing can be restarted, the only hope is that the damage has passed by itself.
-        if health == "unknown" or self._subject.missing_consent_to_replace or not self._choose_restarts():
-            health, reason = self._check_health(trial)
-        if health == "healthy":
-            self._health = health
-            return False
-        if health == "unknown":
-            self._results.stopped = f"it is unknown whether the system is healthy ({reason})"
-            raise Stopped(self._results.stopped)
-        restarted = self._choose_restarts()
-        obstacle = self._restart(restarted)
-        if not obstacle:
-            health, reason = self._check_after_restart(trial, restarted)
-        if health == "unknown":
-            self._results.stopped = f"it is unknown whether a restart has repaired the system ({reason})"
-            raise Damaged(self._results.stopped)
-        if health == "damaged":
-            remedy = obstacle or "a restart of its stateless Deployments did not help"
-            self._results.stopped = f"the system stays damaged ({reason}), and {remedy}"
-            raise Damaged(self._results.stopped)
-        self._health, self._restarts = "healthy", self._runner.count_recent_restarts()
+    def record_repair(self) -> None:
+        """Records that a restart has made the subject healthy again."""
+        self.health = "healthy"
+        self._restarts = self._runner.count_recent_restarts()
         self._has_needed_restart = True
-        self._results.add_note(_RESTART_NOTE)
-        return True
-
-    def _restart(self, names: Sequence[str]) -> str:
-        """Restarts each Deployment once all that it calls is ready. Returns why it could not, if so."""
-        links = (self.control.traffic if self.control else None) or ()
-        waiting = list(names)
-        while True:
-            blocked = {link.caller for link in links if link.callee in waiting}
-            # Workloads that call each other have no order.
-            batch = [name for name in waiting if name not in blocked] or waiting
-            needed = sorted({link.callee for link in links if link.caller in batch}.difference(batch))
-            if not self._runner.await_ready(needed):
-                return f"{join_names(needed)} did not get ready, so {join_names(batch)} was not restarted"
-            obstacle = self._runner.reset(batch)
-            waiting = [name for name in waiting if name not in batch]
-            if obstacle or not waiting:
-                return obstacle
-
-    def _check_after_restart(self, trial: Trial, restarted: Sequence[str]) -> tuple[Health, str]:
-        """Runs the trial without faults again, and returns the health after the restart, with its reason."""
-        health, reason = self._check_health(replace(trial, title="Check it again after a restart"))
-        members = [member for member in self._subject.members if member.name in restarted]
-        # Without a readiness probe, a pod counts as ready while it starts. Only a run shows when it serves.
-        if health == "damaged" and any(member.ready_after_s is None for member in members):
-            return self._check_health(replace(trial, title="Check it again, in case it was still starting"))
-        return health, reason
-
-    def _check_health(self, trial: Trial) -> tuple[Health, str]:
-        """Runs the trial without faults until it shows the subject's health. Returns that, and its reason.
-
-        Inconclusive runs prove damage only if two in a row saw a part of the system not work.
-        """
-        showed_damage = False
-        for attempt in range(MAX_HEALTH_CHECKS):
-            is_short = attempt == 0 and self._subject.is_service
-            periods = ShortPeriods(2, 2) if is_short else None
-            observation = self.run(replace(trial, short_periods=periods), "health")
-            reason = "; ".join(observation.reasons) or observation.verdict
-            if observation.proofs:
-                self.data_loss = observation
-            if observation.verdict == "Pass":
-                health, reason = self._compare_callers(observation)
-                if health == "healthy" or not is_short:  # A short run can miss a rare call.
-                    return health, reason
-            if observation.verdict == "Fail" or (showed_damage and observation.shows_damage):
-                return "damaged", reason
-            showed_damage = observation.shows_damage
-        return "unknown", reason
-
-    def _compare_callers(self, passed: Observation) -> tuple[Health, str]:
-        """Returns `damaged` if a workload that called others in the first run no longer does."""
-        if self.control is not None and self.control.traffic is not None and passed.traffic is not None:
-            callers = {link.caller for link in self.control.traffic}
-            if silent := sorted(callers - {link.caller for link in passed.traffic}):
-                return "damaged", f"{join_names(silent)} no longer called anything"
-        return "healthy", "it passed without faults"
-
-    def _choose_restarts(self) -> list[str]:
-        """Returns the Deployments that the latest fault can have broken: its target, and all callers.
-
-        A Deployment that is only called may be a store that the lab does not recognise.
-        """
-        restartable = self._subject.list_restartable(self.data_rule)
-        if self.control is None or not self.control.traffic:
-            return restartable
-        suspects = {self._last_target, *(link.caller for link in self.control.traffic)}
-        return [name for name in restartable if name in suspects]
 
     def get_backoff_s(self, experiment: Experiment) -> int | None:
         """Returns how long the kubelet may delay the experiment's restarts; None if that is too long."""
@@ -320,7 +205,7 @@ class Session:
     @property
     def repair_s(self) -> float:
         """The usual time for restarting the subject and checking its health."""
-        return 0.0 if self._subject.is_disposable else 1.5 * (self.control_s or USUAL_CONTROL_S)
+        return 0.0 if self._subject.is_created_per_run else 1.5 * (self.control_s or USUAL_CONTROL_S)
 
     def _get_time_left_s(self) -> float:
         """Returns the time that is left for faults.

@@ -4,9 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from faultlab.text import format_count
-from faultlab_cli.find.experiments import WRITTEN
 from faultlab_cli.find.plan import describe_skipped
-from faultlab_cli.find.results import PAIR, Doubt, ExperimentResult, Finding, Results
+from faultlab_cli.find.results import Doubt, ExperimentResult, Finding, Results
 from faultlab_cli.find.runner import RUNS_FOLDER
 
 MARKS: Final = {"survived": "✔", "failed": "✘", "inconclusive": "?", "notTried": "·"}
@@ -33,19 +32,19 @@ class Grid(NamedTuple):
 
     targets: list[str]
     rows: dict[str, list[ExperimentResult | None]]
-    """A cell for each target, by shape. It is None if the shape does not apply to the target."""
+    """A result for each target, by shape. It is None if the shape does not apply to the target."""
 
 
 def list_grids(experiments: Sequence[ExperimentResult], max_columns: int) -> Iterator[Grid]:
     """Yields the grids of the links, and then those of the other targets, which have other shapes."""
-    cells = {(cell.shape, cell.target): cell for cell in experiments if cell.shape not in (PAIR, WRITTEN)}
-    targets = list(dict.fromkeys(target for _, target in cells))
-    links = [target for target in targets if ("reset", target) in cells]
+    by_place = {(result.shape, result.target): result for result in experiments if not result.is_combined}
+    targets = list(dict.fromkeys(target for _, target in by_place))
+    links = [target for target in targets if ("reset", target) in by_place]
     for group in (links, [target for target in targets if target not in links]):
         for start in range(0, len(group), max_columns):
             grid = Grid(group[start : start + max_columns], {})
-            for shape in dict.fromkeys(shape for shape, target in cells if target in grid.targets):
-                grid.rows[shape] = [cells.get((shape, target)) for target in grid.targets]
+            for shape in dict.fromkeys(shape for shape, target in by_place if target in grid.targets):
+                grid.rows[shape] = [by_place.get((shape, target)) for target in grid.targets]
             yield grid
 
 
@@ -78,7 +77,7 @@ def describe_totals(results: Results) -> str:
     totals = f"{_describe_outcome(results)} ({runs} in {elapsed}, seed {results.seed})."
     if results.is_complete:
         return totals
-    covered = sum(cell.outcome in ("survived", "failed") for cell in results.singles)
+    covered = sum(result.outcome in ("survived", "failed") for result in results.singles)
     return f"Covered {covered} of {format_count(len(results.singles), 'permitted fault')}. {totals}"
 
 
@@ -97,7 +96,9 @@ def _describe_outcome(results: Results) -> str:
 def describe_gaps(results: Results) -> Iterator[str]:
     """Yields a line for the pairs, and one for each reason why experiments were not validly tested."""
     pairs = [
-        cell for cell in results.experiments if cell.shape == PAIR and cell.outcome in ("survived", "failed")
+        result
+        for result in results.experiments
+        if result.is_pair and result.outcome in ("survived", "failed")
     ]
     if pairs:
         survived = sum(pair.outcome == "survived" for pair in pairs)
@@ -112,9 +113,9 @@ def describe_gaps(results: Results) -> Iterator[str]:
     untried = [
         experiment
         for experiment in results.experiments
-        if experiment.outcome == "notTried" and experiment.shape != PAIR
+        if experiment.outcome == "notTried" and not experiment.is_pair
     ]
-    skipped = [(experiment, experiment.reason) for experiment in untried if experiment.reason]
+    skipped = [experiment for experiment in untried if experiment.reason]
     yield from describe_skipped("· Not tried", skipped)
     if len(untried) > len(skipped) and not results.stopped:
         count = format_count(len(untried) - len(skipped), "experiment")

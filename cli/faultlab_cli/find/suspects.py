@@ -4,12 +4,10 @@ from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from faultlab.text import join_names
-from faultlab_cli.find.experiments import (
-    SEVERE_OUTAGES,
-    Experiment,
-)
+from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.findings import Findings, Run, would_explain
 from faultlab_cli.find.observations import Observation
+from faultlab_cli.find.repairs import Repairs
 from faultlab_cli.find.results import ExperimentResult
 from faultlab_cli.find.session import Session
 from faultlab_cli.find.trials import Trial
@@ -48,13 +46,15 @@ class Suspects:
     def __init__(
         self,
         session: Session,
+        repairs: Repairs,
         findings: Findings,
-        cells: Mapping[Experiment, ExperimentResult],
+        outcomes: Mapping[Experiment, ExperimentResult],
         build_trial: Callable[[Experiment], Trial],
     ) -> None:
         self._session = session
+        self._repairs = repairs
         self._findings = findings
-        self._cells = cells
+        self._outcomes = outcomes
         self._build_trial = build_trial
         self._suspects: list[Suspect] = []
         self.examined: set[Experiment] = set()
@@ -70,7 +70,7 @@ class Suspects:
             if sign.proofs or (is_damaged and sign.violations):
                 self._findings.follow_up(suspect.sign)
                 if suspect.predecessor is not None and is_damaged and suspect is self._suspects[-1]:
-                    suspect_damage(self._cells[suspect.predecessor])
+                    suspect_damage(self._outcomes[suspect.predecessor])
 
     def estimate_reserve_s(self, start: int = 0, *, with_leaks: bool = True) -> float:
         """Returns the time that the suspects from index `start` need, with one run for each cause."""
@@ -85,7 +85,7 @@ class Suspects:
     def decide_all(self) -> None:
         """Gives each suspect its full runs. Mild faults come first, as they explain the others."""
         self._suspects.sort(
-            key=lambda suspect: (suspect.label == "leak", suspect.sign.experiment.shape in SEVERE_OUTAGES)
+            key=lambda suspect: (suspect.label == "leak", suspect.sign.experiment.shape.is_severe)
         )
         while self._suspects:
             self._decide(self._suspects[0])
@@ -94,8 +94,8 @@ class Suspects:
 
     def _decide(self, suspect: Suspect) -> None:
         """Confirms a suspect, rules it out, traces it to the fault before it, or leaves it undecided."""
-        experiment, cell, _, sign = suspect.sign
-        if cell.finding is None and self._findings.is_explained(suspect.sign):
+        experiment, result, _, sign = suspect.sign
+        if result.finding is None and self._findings.is_explained(suspect.sign):
             self._findings.follow_up(suspect.sign)
             return
         predecessor = suspect.predecessor
@@ -108,7 +108,7 @@ class Suspects:
             if observation.verdict != "Pass":
                 continue
             if suspect.label == "leak":  # That run has checked nothing else.
-                cell.suspicion = None if cell.outcome == "survived" else cell.suspicion
+                result.suspicion = None if result.outcome == "survived" else result.suspicion
                 return
             is_ruled_out = not sign.violations
             if predecessor is not None:
@@ -116,14 +116,14 @@ class Suspects:
                 is_ruled_out = bool(earlier and earlier.violations and earlier.proofs >= sign.proofs)
                 predecessor = None
             if is_ruled_out:
-                record_outcome(cell, suspect.trial, observation)
+                record_outcome(result, suspect.trial, observation)
                 return
         if sign.proofs:
             self._findings.follow_up(suspect.sign)
 
     def _confirm(self, experiment: Experiment, trial: Trial, label: str) -> Observation | None:
         """Runs a trial with full periods, and makes findings of a failure. Returns None if it cannot run."""
-        self._session.restore()
+        self._repairs.restore()
         # Only a suspect's first run may use the time that the other suspects need.
         is_further_run = label == "trace" or experiment in self.examined
         reserved_s = self.estimate_reserve_s(start=1) if is_further_run else 0.0
@@ -133,31 +133,31 @@ class Suspects:
             self.examined.add(experiment)
         observation = self._session.run(trial, label, experiment, f"In full: {trial.title}")
         if observation.violations:
-            failure = Run(experiment, self._cells[experiment], trial, observation)
+            failure = Run(experiment, self._outcomes[experiment], trial, observation)
             self._findings.lengthen(failure)
             self._findings.follow_up(failure)
         return observation
 
 
-def suspect_damage(cell: ExperimentResult) -> None:
-    """Records that the system was damaged after the cell's fault, which gets it a run with full periods."""
-    cell.suspicion = "the system was damaged afterwards"
-    if cell.outcome == "survived":
-        cell.outcome = "inconclusive"
-        cell.reason = f"its run passed, but {cell.suspicion}; if a worker had stopped, add an audit"
+def suspect_damage(result: ExperimentResult) -> None:
+    """Records that the system was damaged after an experiment, which gets it a run with full periods."""
+    result.suspicion = "the system was damaged afterwards"
+    if result.outcome == "survived":
+        result.outcome = "inconclusive"
+        result.reason = f"its run passed, but {result.suspicion}; if a worker had stopped, add an audit"
 
 
-def record_outcome(cell: ExperimentResult, trial: Trial, observation: Observation) -> None:
-    """Writes into the cell what a run showed. A failure stays Inconclusive until it has become a finding."""
-    cell.run, cell.doubts = observation.folder.name, list(observation.doubts)
-    cell.shortened = trial.short_periods is not None
+def record_outcome(result: ExperimentResult, trial: Trial, observation: Observation) -> None:
+    """Records what a run showed. A failure stays Inconclusive until it has become a finding."""
+    result.run, result.doubts = observation.folder.name, list(observation.doubts)
+    result.shortened = trial.short_periods is not None
     if observation.verdict == "Pass" or observation.violations:
-        cell.outcome = "inconclusive" if observation.violations else "survived"
-        cell.reason, cell.suspicion = "", None
+        result.outcome = "inconclusive" if observation.violations else "survived"
+        result.reason, result.suspicion = "", None
         return
-    cell.outcome, cell.reason = "inconclusive", "; ".join(observation.reasons)
-    cell.suitable = observation.shows_damage or _LASTING_DOUBTS.isdisjoint(observation.doubts)
-    if cell.suitable and observation.undecided_checks:
-        cell.suspicion = f"{join_names(observation.undecided_checks)} did not hold in an Inconclusive run"
-    elif cell.suitable and observation.shows_damage:
-        cell.suspicion = cell.suspicion or "a part of the system did not work in an Inconclusive run"
+    result.outcome, result.reason = "inconclusive", "; ".join(observation.reasons)
+    result.suitable = observation.shows_damage or _LASTING_DOUBTS.isdisjoint(observation.doubts)
+    if result.suitable and observation.undecided_checks:
+        result.suspicion = f"{join_names(observation.undecided_checks)} did not hold in an Inconclusive run"
+    elif result.suitable and observation.shows_damage:
+        result.suspicion = result.suspicion or "a part of the system did not work in an Inconclusive run"

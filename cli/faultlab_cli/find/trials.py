@@ -9,16 +9,10 @@ from typing import Final, NamedTuple
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
-from faultlab_cli.find.experiments import (
-    FAST_FAILURES,
-    OPERATIONS_MARGIN,
-    OUTAGE,
-    SLOWDOWNS,
-    WRITTEN,
-    Experiment,
-)
+from faultlab_cli.find.experiments import OPERATIONS_MARGIN, OUTAGE, Experiment
 from faultlab_cli.find.locks import list_lock_expectations
 from faultlab_cli.find.observations import MAX_BOUNDED_ENDPOINTS, Growth, Observation, Violation
+from faultlab_cli.find.results import WRITTEN
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, Entry, get_length_s, select_entries
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
@@ -261,7 +255,7 @@ class TrialBuilder:
     def build(self, experiment: Experiment, seed: int, independent_endpoints: Sequence[str] = ()) -> Trial:
         """Returns the trial of an experiment, under which the `independent_endpoints` must go on working."""
         own = [entry for entry in self._own if entry["check"] != "failover" or experiment.deposes_leader]
-        if experiment.shape == WRITTEN:
+        if experiment.shape is WRITTEN:
             own += self._of_own_timeline
         defaults = [*self._bound_restarts(experiment.restarts), *experiment.bounds]
         if self.checks_responses:
@@ -269,7 +263,7 @@ class TrialBuilder:
         if self._is_service:
             defaults.append({"check": NO_FALSE_REJECTIONS.name})
         check, limit = "errorRate", OUTAGE
-        if experiment.shape in SLOWDOWNS:
+        if experiment.shape.symptom == "slowness":
             check, limit = "latencyMs", str(round(SLOW_SHARE_OF_TIMEOUT * self._timeout.ms))
         defaults += [
             {"check": check, "during": "fault", "endpoint": endpoint, "atMost": limit}
@@ -293,21 +287,21 @@ class TrialBuilder:
             blocks_all_clients=experiment.blocks_all_clients and not self._is_service,
             own_bounds=self._own_bounds,
             users=self.users,
-            has_spike=experiment.has_spike,
+            has_spike=experiment.shape.has_spike,
         )
 
     def shorten(self, trial: Trial, experiment: Experiment, control: Observation | None) -> Trial:
         """Returns the trial for screening, whose periods are only as long as their evidence needs."""
-        if experiment.shape == WRITTEN or self._subject.is_lock_comparison:
+        if experiment.shape is WRITTEN or self._subject.is_lock_comparison:
             return trial
         needed_s = control.seconds_per_fault if control else 0.0
         if self._is_service:
             fault_s = self._timeout.seconds + SHORT_FAULT_S / 2
-            if experiment.shape in FAST_FAILURES or any("endpoint" in entry for entry in trial.expect):
+            if experiment.shape.symptom == "errors" or any("endpoint" in entry for entry in trial.expect):
                 fault_s = max(fault_s, 1 + 1.5 * needed_s)
             # Late damage shows in the next run, unless that run has a new copy of the system.
             settle_s = PROMPT_RECOVERY_S + OBSERVATION_S
-            if not self._subject.is_disposable:
+            if not self._subject.is_created_per_run:
                 settle_s = min(settle_s, 5 * needed_s / MIN_REQUESTS)  # Five requests to each main endpoint.
             is_measured = control is not None and control.traffic is not None
             # The operator extends the warm-up for the load's requests, but not for the calls that they cause.

@@ -2,13 +2,15 @@
 
 A shape is one fault, or a few that belong together, without a target or a length. `Shape.build` adds both.
 `SHAPES` has the shapes defined here, and `collect_declared_shapes` returns those that kinds of fault add.
+
+To give `find` a new shape, add one entry with a `scope` to `_DECLARED`, at the rank that it deserves.
 """
 
 import random
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import NemesisFault
@@ -28,6 +30,8 @@ CATCH_UP_S: Final = 6
 SLOW_DELAY: Final = "750ms"
 """The delay of a slow dependency in each direction. A round trip still fits into the usual timeout."""
 RETRY_AFTER_S: Final = 3
+MAX_AMPLIFICATION: Final = "4.5"
+"""Three retries of each call are an ordinary policy. More calls than that are a retry storm."""
 POD_START_S: Final = 60
 """The time allowed for a new pod to be scheduled, and to pull its image."""
 
@@ -84,13 +88,42 @@ class Step(NamedTuple):
         return {"kind": self.kind, "spec": {**self.spec, "duration": f"{self.duration_s:g}s"}}
 
 
-class Shape(NamedTuple):
-    """An entry of the catalogue."""
+class Explanation(NamedTuple):
+    """Why a result counts as a failure, and what usually repairs it. Each is one or two sentences."""
+
+    rule: str
+    remedy: str
+
+
+@dataclass(frozen=True, eq=False)
+class Shape:
+    """An entry of the catalogue, with all that its users need to know about it."""
 
     name: str
-    title: str
+    title: str = ""
     """An imperative sentence without a full stop, in which `{}` stands for the target."""
-    build: Callable[[Aim], list[Step]]
+    build: Callable[[Aim], list[Step]] = lambda _aim: []
+    scope: Literal["link", "httpLink", "pod", "special"] | None = None
+    """Where `find` applies it in a service: to each link, to each link with HTTP or gRPC, or to one pod of
+    each workload. A `special` shape has conditions of its own in `find/services.py`."""
+    symptom: Literal["errors", "silence", "slowness"] | None = None
+    """What the caller on a link sees."""
+    kills: bool = False
+    """Whether it kills a container of its target."""
+    partitions: bool = False
+    pauses: bool = False
+    has_spike: bool = False
+    """Whether the load grows while its faults last."""
+    is_severe: bool = False
+    """Whether it is an outage that reveals a weakness of its own, besides those that milder faults reveal."""
+    percent: int | None = None
+    """The share of a link's calls that `find` lets it affect; all by default."""
+    bounds: Sequence[Spec] = ()
+    """What `find` expects of a service under it, beyond what it expects under any fault."""
+    explanation: Explanation | None = None
+    """Explains a broken bound on errors under it. For a shape without a `scope`, it explains any failure."""
+    recovery_remedy: str = ""
+    """What usually repairs a service that does not recover from it."""
     needs_checksums: bool = False
     """Whether it corrupts stored data, which only a store with checksums can be expected to survive."""
     needs_minority: bool = False
@@ -248,33 +281,131 @@ def _build_cold_start(aim: Aim) -> list[Step]:
     return [*_build_outage(aim), _build_sudden_deletion(aim, {**(aim.caller or aim.target), "mode": "all"})]
 
 
+_build_slowdown = partial(_build_network_fault, delay={"time": SLOW_DELAY})
+
 _DECLARED: Final = (
-    Shape("partition", "Cut off {}", _build_partition),
-    Shape("oneWay", "Cut off {} in one direction", _build_one_way_partition),
-    Shape("flapping", "Cut off {} again and again", _build_flapping_partition),
-    Shape("pause", "Pause {}", _build_pause),
-    Shape("kill", "Kill {}", _build_kill),
-    Shape("killAndRestart", "Kill {} and restart it at once", _build_kill_and_restart),
-    Shape("powerFailure", "Cut the power of {}", _build_power_failure),
-    Shape("killDuringPartition", "Cut off {}, and kill it meanwhile", _build_kill_during_partition),
-    Shape("killAfterPartition", "Cut off {}, and kill it after the heal", _build_kill_after_partition),
-    Shape("clock", "Move the clock of {} an hour ahead, and back", _build_clock_jump),
+    Shape(
+        "fail",
+        "Answer the calls of {} with errors",
+        _build_error,
+        scope="httpLink",
+        symptom="errors",
+        bounds=[{"check": "amplification", "atMost": MAX_AMPLIFICATION}],
+    ),
+    Shape("reset", "Reset the connections of {}", _build_reset, scope="link", symptom="errors"),
+    Shape(
+        "hang",
+        "Let the calls of {} hang",
+        partial(_build_http_fault, delay={"time": HANG}),
+        scope="httpLink",
+        symptom="silence",
+    ),
+    Shape("partition", "Cut off {}", _build_partition, scope="link", symptom="silence", partitions=True),
+    Shape(
+        "loseResponse",
+        "Lose the responses of {}",
+        _build_lost_response,
+        scope="link",
+        symptom="silence",
+        # Some calls must get through, or nothing that an audit could check would be acknowledged.
+        percent=50,
+    ),
+    Shape(
+        "coldStart",
+        "Start the caller of {} while its dependency is down",
+        _build_cold_start,
+        scope="special",
+        is_severe=True,
+        recovery_remedy="Retry the first connection, or exit so that Kubernetes restarts the container.",
+    ),
+    Shape(
+        "longOutage",
+        "Take {} down for longer than clients retry",
+        _build_outage,
+        scope="special",
+        is_severe=True,
+        recovery_remedy="Reconnect without a limit on the attempts, and with a limit on the delay.",
+    ),
+    Shape(
+        "vanish",
+        "Let {} vanish without closing its connections, and come back",
+        _build_vanishing,
+        scope="special",
+        is_severe=True,
+        recovery_remedy="Give each call a deadline, and detect dead connections with keepalives.",
+    ),
+    Shape(
+        "rollout",
+        "Roll out {}",
+        partial(_build_pod_fault, action="restart"),
+        scope="special",
+        explanation=Explanation(
+            "A rolling update must lose no request.",
+            "Add a readiness probe and a preStop sleep, and finish open requests after SIGTERM.",
+        ),
+    ),
+    Shape(
+        "kill",
+        "Kill {}",
+        _build_kill,
+        scope="special",
+        kills=True,
+        explanation=Explanation(
+            "The other replicas must take over when one pod dies.",
+            "Add a readiness probe, and keep no state that only one pod has.",
+        ),
+    ),
+    Shape(
+        "rateLimit",
+        "Rate-limit the calls of {}",
+        _build_rate_limit,
+        scope="httpLink",
+        bounds=[{"check": "retryAfterHonored"}],
+    ),
+    Shape("slow", "Slow {} by 750 ms each way", _build_slowdown, scope="link", symptom="slowness"),
+    Shape(
+        "slowSpike",
+        "Slow {} by 750 ms each way, under a spike of load",
+        _build_slowdown,
+        scope="link",
+        symptom="slowness",
+        has_spike=True,
+        recovery_remedy="Bound the queues, and drop work whose client has given up.",
+    ),
+    Shape(
+        "replace",
+        "Replace {}",
+        partial(_build_pod_fault, action="delete"),
+        scope="special",
+        recovery_remedy="Give each call a deadline, and resolve the name again for each new connection.",
+    ),
+    Shape("pause", "Pause {}", _build_pause, scope="special", pauses=True),
+    Shape("clock", "Move the clock of {} an hour ahead, and back", _build_clock_jump, scope="pod"),
+    Shape("killAndRestart", "Kill {} and restart it at once", _build_kill_and_restart, kills=True),
+    Shape("powerFailure", "Cut the power of {}", _build_power_failure, kills=True),
+    Shape(
+        "killDuringPartition",
+        "Cut off {}, and kill it meanwhile",
+        _build_kill_during_partition,
+        kills=True,
+        partitions=True,
+    ),
+    Shape(
+        "killAfterPartition",
+        "Cut off {}, and kill it after the heal",
+        _build_kill_after_partition,
+        kills=True,
+        partitions=True,
+    ),
+    Shape("oneWay", "Cut off {} in one direction", _build_one_way_partition, partitions=True),
+    Shape("flapping", "Cut off {} again and again", _build_flapping_partition, partitions=True),
     Shape("cpu", "Take 70 % of the CPU time from {}", _build_cpu_starvation),
     Shape("delay", "Slow {} by 50 ms each way", _build_delay),
-    Shape("reset", "Reset the connections of {}", _build_reset),
-    Shape("fail", "Answer the calls of {} with errors", _build_error),
-    Shape("rateLimit", "Rate-limit the calls of {}", _build_rate_limit),
-    Shape("hang", "Let the calls of {} hang", lambda aim: _build_http_fault(aim, delay={"time": HANG})),
-    Shape("loseResponse", "Lose the responses of {}", _build_lost_response),
-    Shape("rollout", "Roll out {}", lambda aim: _build_pod_fault(aim, "restart")),
-    Shape("replace", "Replace {}", lambda aim: _build_pod_fault(aim, "delete")),
-    Shape("slow", "Slow {} by 750 ms each way", partial(_build_network_fault, delay={"time": SLOW_DELAY})),
-    Shape("vanish", "Let {} vanish without closing its connections, and come back", _build_vanishing),
-    Shape("longOutage", "Take {} down for longer than clients retry", _build_outage),
-    Shape("coldStart", "Start the caller of {} while its dependency is down", _build_cold_start),
-    Shape("evict", "Evict {}", lambda aim: _build_pod_fault(aim, "evict")),
+    Shape("evict", "Evict {}", partial(_build_pod_fault, action="evict")),
 )
+"""Among the shapes with a `scope`, those that have found the most come first."""
 SHAPES: Final[Mapping[str, Shape]] = {shape.name: shape for shape in _DECLARED}
+SERVICE_SHAPES: Final = tuple(shape for shape in _DECLARED if shape.scope)
 
 
 def collect_declared_shapes() -> dict[str, Shape]:

@@ -15,7 +15,8 @@ from faultlab_cli.find.observations import Observation, Traffic, Violation
 from faultlab_cli.find.output import Output
 from faultlab_cli.find.results import Results
 from faultlab_cli.find.search import Search
-from faultlab_cli.find.subject import Source, Subject
+from faultlab_cli.find.source import Source
+from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import get_length_s
 from faultlab_cli.terminal.console import PipedConsole
 
@@ -47,13 +48,13 @@ def make_source(kind: str, system: Document, **spec) -> Source:
     return Source(scenario, scenario)
 
 
-def make_store(*, is_disposable: bool = True, **spec) -> Subject:
+def make_store(*, is_created_per_run: bool = True, **spec) -> Subject:
     return Subject(
-        make_source("RaftCluster", {}, **{"expect": [{"check": LOST}], **spec}), "ns", {}, is_disposable
+        make_source("RaftCluster", {}, **{"expect": [{"check": LOST}], **spec}), "ns", {}, is_created_per_run
     )
 
 
-def make_shop(*, is_disposable: bool = False, may_replace: bool = True, **spec) -> Subject:
+def make_shop(*, is_created_per_run: bool = False, may_replace: bool = True, **spec) -> Subject:
     """The example shop, with a service `bank` that gets no work unless a test's traffic says so."""
     pods = [
         pod("web-1", "app=web", "Deployment/web", container("web", "python")),
@@ -67,7 +68,7 @@ def make_shop(*, is_disposable: bool = False, may_replace: bool = True, **spec) 
         source,
         "shop",
         system,
-        is_disposable,
+        is_created_per_run,
         replace(inventory, checks_authors=may_replace),
         inventory.workloads,
     )
@@ -144,5 +145,7 @@ class Lab:
         return yaml.safe_load((self.folder / f"found-{number}.yaml").read_text())["spec"]
 
     def get_outcome(self, shape: str, target: str) -> str:
-        (cell,) = (cell for cell in self.results.experiments if (cell.shape, cell.target) == (shape, target))
-        return cell.outcome
+        (result,) = (
+            result for result in self.results.experiments if (result.shape, result.target) == (shape, target)
+        )
+        return result.outcome

@@ -8,7 +8,7 @@ import pytest
 
 from faultlab_cli.find.observations import Growth, Traffic, Violation
 from faultlab_cli.find.planner import list_experiments
-from faultlab_cli.find.session import MAX_HEALTH_CHECKS
+from faultlab_cli.find.repairs import MAX_HEALTH_CHECKS
 from faultlab_operator.runs.resource_usage import Resource
 
 from tests.support.sentences import assert_mentions, find_mention
@@ -101,7 +101,7 @@ def test_a_few_survivors_and_their_pairs_do_not_make_up_for_inconclusive_faults(
 )
 def test_a_suspected_failure_that_no_time_was_left_for_gives_2(tmp_path, suspect, fact):
     lab = Lab(tmp_path, lambda _: suspect if len(lab.labels) == 3 else PASS)
-    results = lab.search(make_shop(is_disposable=True), 55)
+    results = lab.search(make_shop(is_created_per_run=True), 55)
     assert (results.findings, results.doubt, results.exit_code) == ([], "suspicion", 2)
     for text in summarize(lab):
         assert_mentions(text, fact)
@@ -117,7 +117,7 @@ def test_untried_faults_begin_the_last_line_and_give_2_only_on_request(tmp_path,
     """The faults that need permission are never tried here, and do not count."""
     lab = Lab(tmp_path)
     results = lab.search(make_shop(may_replace=False), budget_s)
-    assert not all(cell.permitted for cell in results.experiments)
+    assert not all(result.permitted for result in results.experiments)
     last_line = summarize(lab)[0].splitlines()[-1]
     assert last_line.startswith(f"Covered 2 of {len(results.singles)} ") != is_complete, last_line
     assert results.exit_code == 0
@@ -142,7 +142,7 @@ def test_a_killed_search_is_recorded_as_unfinished(tmp_path, last_run):
 
 def test_a_broken_bound_of_the_users_is_reported_beside_a_worse_violation(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("restarts", "errorRate") if spec["timeline"] else PASS)
-    (finding,) = lab.search(make_shop(is_disposable=True, expect=[OWN_ERRORS]), 100).findings
+    (finding,) = lab.search(make_shop(is_created_per_run=True, expect=[OWN_ERRORS]), 100).findings
     assert finding.checks == ["restarts", "errorRate"]
     assert OWN_ERRORS in lab.read_reproducer()["expect"]
     for text in summarize(lab):
@@ -157,7 +157,7 @@ def test_each_bound_of_the_users_gets_a_finding_although_the_worst_violation_is_
         return replace(crash, violations=[*crash.violations, errors]) if is_hit else PASS
 
     lab = Lab(tmp_path, behave)
-    subject = make_shop(is_disposable=True, expect=[OWN_ERRORS, OWN_ERRORS | {"during": "after"}])
+    subject = make_shop(is_created_per_run=True, expect=[OWN_ERRORS, OWN_ERRORS | {"during": "after"}])
     findings = lab.search(subject, 150).findings
     assert [[found.message, *found.other_messages] for found in findings] == [
         ["restarts broke", "errors fault"],
@@ -185,7 +185,7 @@ def test_each_failing_caller_of_a_database_gets_a_finding(tmp_path):
         return replace(PASS, traffic=[SHOP_TRAFFIC[0], Traffic("bank", "database", 5432, 100)])
 
     lab = Lab(tmp_path, behave)
-    findings = lab.search(make_shop(is_disposable=True), 700).findings
+    findings = lab.search(make_shop(is_created_per_run=True), 700).findings
     assert lab.get_outcome("kill", "database") == "failed"
     assert [finding.title.partition(" of ")[2] for finding in findings] == [
         "web → database",
@@ -195,9 +195,9 @@ def test_each_failing_caller_of_a_database_gets_a_finding(tmp_path):
 
 
 def test_a_workload_that_is_called_through_a_gateway_is_tested(tmp_path):
-    control, subject = replace(PASS, called_by_unknown=["web", "bank"]), make_shop(is_disposable=True)
+    control, subject = replace(PASS, called_by_unknown=["web", "bank"]), make_shop(is_created_per_run=True)
     experiments = list_experiments(subject, control, allows_data_loss=False)
-    shapes = {(planned.shape, planned.target) for planned in experiments}
+    shapes = {(planned.shape.name, planned.target) for planned in experiments}
     assert {("kill", "bank"), ("pause", "bank"), ("rollout", "bank"), ("replace", "bank")} <= shapes
     assert ("replace", "web") not in shapes
     notes = Lab(tmp_path, lambda _: control).search(subject, 15).notes

@@ -9,12 +9,8 @@ from typer.testing import CliRunner
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster import contexts
 from faultlab_cli.errors import CliError
-from faultlab_cli.find.subject import (
-    is_scenario_argument,
-    locate_subject,
-    read_source,
-    select_repeated_settings,
-)
+from faultlab_cli.find.location import is_scenario_argument, locate_subject
+from faultlab_cli.find.source import read_source, select_repeated_settings
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 from faultlab_cli.validation.destination import Destination
@@ -152,14 +148,14 @@ def test_a_mistake_in_the_file_is_reported_before_anything_starts(tmp_path):
         read_without_timeline(tmp_path, "retry-storm", expect=[{"check": "noSuchCheck"}])
 
 
-def test_a_files_system_is_disposable_unless_its_selector_matches_running_pods(tmp_path, cluster):
+def test_a_files_system_is_created_per_run_unless_its_selector_matches_running_pods(tmp_path, cluster):
     source = read_without_timeline(tmp_path, "retry-storm")
     subject = locate_subject(cluster.kube(), "ns", source, has_one_user=True)
-    assert (subject.is_disposable, subject.front.name, len(subject.members)) == (True, "catalog", 2)
+    assert (subject.is_created_per_run, subject.front.name, len(subject.members)) == (True, "catalog", 2)
     serve(
         cluster,
         "ns",
         [manifest for manifest in source.spec["systems"] if manifest["metadata"]["name"] == "stock"],
     )
     subject = locate_subject(cluster.kube(), "ns", source, has_one_user=True)
-    assert (subject.is_disposable, subject.front.name, len(subject.members)) == (False, "catalog", 2)
+    assert (subject.is_created_per_run, subject.front.name, len(subject.members)) == (False, "catalog", 2)

@@ -56,7 +56,9 @@ def test_a_second_call_finishes_the_rest_with_its_own_permissions(find, tmp_path
     assert (result.exit_code, len(stored["findings"])) == (1, 1), result.output
     assert (tmp_path / "nightly/found-1.yaml").read_text() == reproducer
     assert list_screened(first).isdisjoint(list_screened(second))
-    assert not any(cell["permitted"] and cell["outcome"] == "notTried" for cell in stored["experiments"])
+    assert not any(
+        result["permitted"] and result["outcome"] == "notTried" for result in stored["experiments"]
+    )
     assert not any(has_fault(scenario["spec"], "cache", "kill") for scenario in second.scenarios)
     assert "found-1.yaml" in (tmp_path / "nightly/report.html").read_text()
 
@@ -103,8 +105,10 @@ def test_a_fault_that_was_abandoned_under_suspicion_gets_a_full_run_first(find, 
     find("--budget", "2m")
     file = tmp_path / "nightly/find.json"
     stored = json.loads(file.read_text())
-    (cell,) = (cell for cell in stored["experiments"] if (cell["shape"], cell["target"]) == ("pause", "web"))
-    cell.update(outcome="notTried", suspicion="the system was damaged afterwards")
+    (result,) = (
+        result for result in stored["experiments"] if (result["shape"], result["target"]) == ("pause", "web")
+    )
+    result.update(outcome="notTried", suspicion="the system was damaged afterwards")
     file.write_text(json.dumps(stored))
     second, _ = find("--budget", "5m")
     assert not is_short(second.scenarios[second.labels.index("pause")]["spec"])

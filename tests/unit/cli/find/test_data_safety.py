@@ -75,12 +75,12 @@ CONTROL = replace(PASS, traffic=[Traffic("front", "it", 8080, 1)])
 
 def list_permitted(subject, control=CONTROL, *, target="it", allows_data_loss=False):
     experiments = list_experiments(subject, control, allows_data_loss=allows_data_loss)
-    shapes = {planned.shape: not planned.refusal for planned in experiments if planned.target == target}
+    shapes = {planned.shape.name: not planned.refusal for planned in experiments if planned.target == target}
     for shape in shapes.keys() & {"rollout", "vanish"}:
         assert shapes.setdefault("replace", shapes[shape]) == shapes.pop(shape)
     if shapes.pop("longOutage", False):
         for planned in experiments:
-            if planned.shape in ("longOutage", "coldStart"):
+            if planned.shape.name in ("longOutage", "coldStart"):
                 assert (planned.timeline[0]["fault"]["kind"] == "ProcessFault") == shapes["kill"]
     return " ".join(sorted(shape for shape, is_permitted in shapes.items() if is_permitted))
 
@@ -219,7 +219,7 @@ def test_settings_in_a_projected_config_map_count(value, permitted):
 
 
 def test_a_workload_that_the_scenario_creates_can_be_protected():
-    subject = replace(build_subject(deploy(WEB), protected=["it"]), is_disposable=True)
+    subject = replace(build_subject(deploy(WEB), protected=["it"]), is_created_per_run=True)
     assert list_permitted(subject, allows_data_loss=True) == NOTHING
     assert list_permitted(subject, target="front") == ALL
 
@@ -304,7 +304,7 @@ def test_a_written_kill_runs_if_it_can_hit_only_a_disposable_workload(target, is
 def test_a_running_system_of_the_labs_own_is_killed_only_with_a_claim(volume, is_killed):
     objects = deploy(WEB, {"/data": volume}, kind="StatefulSet")
     objects[0]["spec"]["template"]["metadata"]["labels"] |= {SYSTEM_KIND: "RaftCluster", SYSTEM_NAME: "demo"}
-    subject = replace(make_store(is_disposable=False), existing=inventory(*objects))
+    subject = replace(make_store(is_created_per_run=False), existing=inventory(*objects))
     permitted = list_permitted(subject, PASS, target="leader").split()
     assert ("killAndRestart" in permitted, "partition" in permitted, "clock" in permitted) == (
         is_killed,
@@ -358,7 +358,7 @@ def test_a_deployment_that_an_operator_owns_is_neither_rolled_out_nor_repaired()
     subject = build_subject(objects, {})
     experiments = list_experiments(subject, CONTROL, allows_data_loss=True)
     (refused,) = (planned for planned in experiments if planned.refusal)
-    assert (refused.shape, refused.target, "Keycloak" in refused.refusal) == ("rollout", "it", True)
+    assert (refused.shape.name, refused.target, "Keycloak" in refused.refusal) == ("rollout", "it", True)
     assert subject.list_restartable(subject.build_data_rule()) == ["front"]
 
 
@@ -406,11 +406,11 @@ REPORTED = {
 def test_the_command_plans_no_loss_unless_the_workload_is_disposable(plan, case):
     objects, data, permitted = REPORTED[case]
     for options, expected in (((), permitted), (("--disposable", "it"), ALL)):
-        cells = json.loads(plan(objects, data, "-o", "json", *options).stdout)["experiments"]
+        tested = json.loads(plan(objects, data, "-o", "json", *options).stdout)["experiments"]
         shapes = {
-            cell["shape"].replace("rollout", "replace").replace("vanish", "replace")
-            for cell in cells
-            if cell["target"] == "it" and not cell["reason"]
+            result["shape"].replace("rollout", "replace").replace("vanish", "replace")
+            for result in tested
+            if result["target"] == "it" and not result["reason"]
         }
         assert " ".join(sorted(shapes - {"longOutage"})) == expected
 
@@ -442,7 +442,9 @@ def test_an_outage_is_refused_if_a_liveness_probe_could_restart_a_caller_that_ha
     subject = build_subject(deploy(probed), {"it": found("SQLite:/state")})
     control = replace(CONTROL, traffic=[Traffic("it", "front", 8080, 1)])
     experiments = list_experiments(subject, control, allows_data_loss=False)
-    refusals = {planned.shape: planned.refusal for planned in experiments if planned.component == "front"}
+    refusals = {
+        planned.shape.name: planned.refusal for planned in experiments if planned.component == "front"
+    }
     assert not refusals["pause"], "8 s are too short for three failed probes"
     assert_mentions(refusals["replace"], "data of it")
     assert_mentions(refusals["longOutage"], "data of it")
@@ -517,5 +519,5 @@ def test_many_protected_dependencies_all_get_a_fault_before_a_long_outage_is_rep
         objects += deploy(AOF, name=name)
     control = replace(PASS, traffic=[Traffic("front", name, 6379, 1) for name in names])
     experiments = list_experiments(build_subject(objects), control, allows_data_loss=False)
-    _, second, *_ = (index for index, planned in enumerate(experiments) if planned.shape == "longOutage")
+    _, second, *_ = (index for index, planned in enumerate(experiments) if planned.shape.name == "longOutage")
     assert {planned.component for planned in experiments[:second]} >= set(names)

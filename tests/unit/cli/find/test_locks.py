@@ -7,8 +7,10 @@ import yaml
 
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.errors import CliError
-from faultlab_cli.find.locks import REMEDIES, list_lock_experiments
-from faultlab_cli.find.subject import Subject, locate_subject, read_source
+from faultlab_cli.find.location import locate_subject
+from faultlab_cli.find.locks import list_lock_experiments
+from faultlab_cli.find.source import read_source
+from faultlab_cli.find.subject import Subject
 from faultlab_cli.validation.destination import Destination
 from faultlab_operator.resources.duration import Duration
 
@@ -45,7 +47,7 @@ def test_a_comparison_that_the_scenario_does_not_create_is_refused(tmp_path):
 
 def test_a_bare_comparison_is_copied_under_another_name_and_records_its_history():
     subject = read_subject(ROOT / "examples/locks.yaml")
-    assert subject.is_disposable
+    assert subject.is_created_per_run
     assert subject.load["system"]["name"] == "copy-my-locks"
     assert subject.system["record"]
 
@@ -55,21 +57,21 @@ def test_only_the_paused_holder_has_to_show_a_refused_write():
     assert subject.source.spec["expect"] == [{"check": "mutualExclusion"}]
     for experiment in list_lock_experiments(subject):
         refused = {"check": "staleWritesRefused", "of": experiment.target}
-        assert (refused in experiment.bounds) == (experiment.shape == "pausedHolder")
+        assert (refused in experiment.bounds) == (experiment.shape.name == "pausedHolder")
 
 
 @pytest.mark.parametrize("lease_s", [2, 300])
 def test_experiments_are_valid_and_only_the_paused_holder_outlasts_its_lease(lease_s):
     subject = read_subject(LESSON, f"lease={lease_s}s")
     experiments = list_lock_experiments(subject)
-    assert len(experiments) == 4 * len(REMEDIES)
+    assert len(experiments) == 4 * 3
     for experiment in experiments:
         spec = {**subject.source.spec, "timeline": experiment.timeline, "timeout": "20m"}
         assert Destination().find_mistakes({**subject.source.applied, "spec": spec}) == []
         faults = [entry["fault"]["spec"] for entry in experiment.timeline]
         (pause,) = [fault for fault in faults if fault.get("action") == "pause"]
         pause_s = Duration(pause.get("restartAfter", pause["duration"])).seconds
-        assert (pause_s > lease_s) == (experiment.shape == "pausedHolder")
+        assert (pause_s > lease_s) == (experiment.shape.name == "pausedHolder")
 
 
 @pytest.mark.parametrize("servers", [3, 5, 9])

@@ -103,9 +103,9 @@ def test_only_clear_growth_is_suspected_of_being_a_leak(tmp_path):
     ids=["a race", "a race under the user's bound", "dropped", "refused"],
 )
 def test_a_keep_alive_race_alone_is_no_finding_of_a_rollout(tmp_path, error, own, checks):
-    shop = make_shop(is_disposable=True, expect=own)
+    shop = make_shop(is_created_per_run=True, expect=own)
     experiments = list_experiments(shop, PASS, allows_data_loss=False)
-    rollout = next(planned for planned in experiments if planned.shape == "rollout")
+    rollout = next(planned for planned in experiments if planned.shape.name == "rollout")
     (bound,) = (
         entry for entry in TrialBuilder(shop).build(rollout, 1).expect if entry["check"] == "errorRate"
     )

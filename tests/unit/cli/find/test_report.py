@@ -13,13 +13,13 @@ from faultlab_cli.find.results import PAIR, ExperimentResult, Finding, Link, Res
 def make_results(text: str = "cache") -> Results:
     link = Link("web", text)
     finding = Finding(1, text, "errorRate", text, [], 1, "found-1.yaml", "05-shrink", 9, lead=text)
-    cells = [
+    tested = [
         ExperimentResult("reset", link.name, text, "failed", finding=1, run="02-reset"),
         ExperimentResult("kill", "web", text, "survived", run="03-kill"),
         ExperimentResult("pause", "web", text, reason=text),
-        ExperimentResult(PAIR, "web + web", text, "survived", run="04-pair"),
+        ExperimentResult(PAIR.name, "web + web", text, "survived", run="04-pair"),
     ]
-    return Results(text, 1, 600, findings=[finding], experiments=cells, links=[link], advice=[text])
+    return Results(text, 1, 600, findings=[finding], experiments=tested, links=[link], advice=[text])
 
 
 def read_drawing(results: Results) -> ElementTree.Element:

@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 
 from faultlab_cli.find.observations import Growth, Traffic
-from faultlab_cli.find.planner import SERVICE_SHAPES, list_experiments
+from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.timelines import get_length_s
+from faultlab_operator.faults.shapes import SERVICE_SHAPES
 from faultlab_operator.runs.resource_usage import Resource
 
 from tests.support.sentences import assert_mentions, find_mention
@@ -42,7 +43,9 @@ def test_every_dependency_gets_a_fault_before_any_gets_its_third_and_every_shape
     components = [experiment.component for experiment in experiments]
     until_all = components[: max(map(components.index, ("database", "cache", "bank")))]
     assert max(map(until_all.count, until_all)) <= 2
-    assert {experiment.shape for experiment in experiments[: len(SERVICE_SHAPES) + 2]} == set(SERVICE_SHAPES)
+    assert {experiment.shape.name for experiment in experiments[: len(SERVICE_SHAPES) + 2]} == {
+        shape.name for shape in SERVICE_SHAPES
+    }
 
 
 def test_a_suspect_is_shown_at_once_and_confirmed_in_full_with_the_reserved_time(tmp_path):
@@ -256,7 +259,10 @@ def test_damage_after_an_abandoned_run_is_suspected(tmp_path):
         delay_s=lambda spec: 500 * has_fault(spec, "oneWay"),
     )
     results = lab.search(make_shop(), 100)
-    assert [cell.shape for cell in results.experiments if cell.suspicion] == ["coldStart", "loseResponse"]
+    assert [result.shape for result in results.experiments if result.suspicion] == [
+        "coldStart",
+        "loseResponse",
+    ]
 
 
 def test_lost_data_stays_a_finding_if_its_full_run_fails_another_check(tmp_path):
@@ -286,13 +292,15 @@ def test_a_suspected_leak_takes_no_time_from_a_shape_that_is_still_untried(tmp_p
     def list_shapes(answer):
         lab = Lab(tmp_path, lambda spec: answer if resets_database(spec) else PASS)
         lab.search(make_shop(), 150)
-        return set(lab.labels).intersection(SERVICE_SHAPES)
+        return set(lab.labels).intersection(shape.name for shape in SERVICE_SHAPES)
 
     assert list_shapes(replace(PASS, growths=[Growth("web", Resource.THREADS, 40)])) == list_shapes(PASS)
 
 
 def test_kills_and_rollouts_reach_a_second_workload_before_a_second_link_is_cut_off():
-    shapes = [experiment.shape for experiment in list_experiments(make_shop(), CHAIN, allows_data_loss=True)]
+    shapes = [
+        experiment.shape.name for experiment in list_experiments(make_shop(), CHAIN, allows_data_loss=True)
+    ]
     second_partition = shapes.index("partition", shapes.index("partition") + 1)
     assert [shapes[:second_partition].count(shape) for shape in ("kill", "rollout")] == [2, 2]
 
@@ -314,7 +322,7 @@ def test_a_system_that_needed_a_restart_gets_no_fault_without_the_time_to_recove
 def test_a_second_link_fails_fast_before_the_first_does_so_again():
     control = replace(PASS, traffic=[Traffic("web", "bank", 8080, 9), Traffic("web", "cache", 6379, 1)])
     first, second, *_ = list_experiments(make_shop(), control, allows_data_loss=True)
-    assert (first.target, second.shape, second.target) == ("web → bank", "reset", "web → cache")
+    assert (first.target, second.shape.name, second.target) == ("web → bank", "reset", "web → cache")
 
 
 def test_lost_sessions_are_explained_as_such_and_cause_no_restart(tmp_path):

@@ -39,7 +39,11 @@ WITH_BANK = replace(PASS, traffic=[*SHOP_TRAFFIC, Traffic("web", "bank", 8080, 1
 def test_a_sound_store_gets_every_shape_once_before_any_twice_and_then_pairs(tmp_path):
     lab = Lab(tmp_path)
     results = lab.search(make_store(), 1500)
-    assert lab.labels[: len(STORE_SHAPES) + 2] == ["control", *STORE_SHAPES, "partition"]
+    assert lab.labels[: len(STORE_SHAPES) + 2] == [
+        "control",
+        *(shape.name for shape in STORE_SHAPES),
+        "partition",
+    ]
     assert lab.labels[-1] == "pair"
     assert 1400 < lab.now <= 1500
     assert (results.exit_code, results.findings) == (0, [])
@@ -47,13 +51,15 @@ def test_a_sound_store_gets_every_shape_once_before_any_twice_and_then_pairs(tmp
 
 def test_the_seed_decides_the_pairs(tmp_path):
     def list_titles(seed):
-        return [cell.title for cell in Lab(tmp_path).search(make_store(), 1500, seed).experiments]
+        return [result.title for result in Lab(tmp_path).search(make_store(), 1500, seed).experiments]
 
     assert list_titles(1) == list_titles(1) != list_titles(2)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("subject", [make_store(), make_shop(is_disposable=True)], ids=["store", "service"])
+@pytest.mark.parametrize(
+    "subject", [make_store(), make_shop(is_created_per_run=True)], ids=["store", "service"]
+)
 def test_every_run_is_a_valid_scenario(tmp_path, subject):
     growth = Growth("web", Resource.MEMORY, 40 << 20)
     seen = replace(WITH_BANK, unaffected_endpoints=["GET /"], growths=[growth])
@@ -157,7 +163,7 @@ def test_a_bound_on_one_fault_of_the_files_timeline_follows_that_fault(tmp_path)
 )
 def test_a_timeline_that_cannot_run_ends_the_search_with_2(tmp_path, entry, option):
     lab = Lab(tmp_path)
-    results = lab.search(make_store(is_disposable=option == "--budget", timeline=[entry]), 600)
+    results = lab.search(make_store(is_created_per_run=option == "--budget", timeline=[entry]), 600)
     assert (results.exit_code, option in results.stopped, lab.labels) == (2, True, ["control"])
 
 
@@ -189,8 +195,8 @@ def test_a_fault_that_does_not_suit_the_system_is_not_tried_again(tmp_path, doub
 
 def test_faults_follow_the_measured_links_and_idle_workloads_are_named(tmp_path):
     lab = Lab(tmp_path)
-    results = lab.search(make_shop(is_disposable=True))
-    targets = {cell.target for cell in results.experiments if cell.shape != "pair"}
+    results = lab.search(make_shop(is_created_per_run=True))
+    targets = {result.target for result in results.experiments if result.shape != "pair"}
     assert targets == {"web → database", "web → cache", "web", "database", "cache"}
     assert not any(has_fault(scenario["spec"], "HttpFault") for scenario in lab.scenarios)
     assert find_mention(results.notes, "no work", "bank")
@@ -200,7 +206,7 @@ def test_faults_follow_the_measured_links_and_idle_workloads_are_named(tmp_path)
 def test_only_endpoints_that_survived_a_fast_failure_must_survive_a_silence(tmp_path):
     survivors = replace(PASS, unaffected_endpoints=["GET /products"])
     lab = Lab(tmp_path, lambda spec: survivors if has_fault(spec, "reset", "cache") else PASS)
-    lab.search(make_shop(is_disposable=True), 700)
+    lab.search(make_shop(is_created_per_run=True), 700)
     bounded = {}
     for label, scenario in zip(lab.labels, lab.scenarios, strict=True):
         if label == "partition":
@@ -211,7 +217,7 @@ def test_only_endpoints_that_survived_a_fast_failure_must_survive_a_silence(tmp_
 
 @pytest.mark.parametrize("has_correct_responses", [True, False])
 def test_wrong_responses_count_only_if_there_are_none_without_faults(tmp_path, has_correct_responses):
-    subject = make_shop(is_disposable=True)
+    subject = make_shop(is_created_per_run=True)
     subject.source.applied["spec"]["load"]["locustfile"] = {"inline": "pass"}
     lab = Lab(tmp_path, lambda _: replace(PASS, has_correct_responses=has_correct_responses))
     lab.search(subject, 60)
@@ -223,7 +229,7 @@ def test_a_running_store_that_stays_broken_stops_the_search_with_a_suspicion(tmp
     lab = Lab(
         tmp_path, lambda _: stuck if len(lab.labels) > 1 else PASS, lambda _: "nothing can be restarted"
     )
-    results = lab.search(make_store(is_disposable=False))
+    results = lab.search(make_store(is_created_per_run=False))
     assert (results.findings, results.exit_code) == ([], 2), "no run has failed"
     assert_mentions(results.stopped, "stays damaged")
     assert results.experiments[0].suspicion
@@ -231,7 +237,7 @@ def test_a_running_store_that_stays_broken_stops_the_search_with_a_suspicion(tmp
 
 def test_the_users_own_bound_on_recovery_gets_no_second_chance(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("recovered") if spec["timeline"] else PASS)
-    lab.search(make_shop(is_disposable=True, expect=[{"check": "recovered", "atMost": "3s"}]), 100)
+    lab.search(make_shop(is_created_per_run=True, expect=[{"check": "recovered", "atMost": "3s"}]), 100)
     assert get_bounds(lab.read_reproducer(), "recovered") == [{"check": "recovered", "atMost": "3s"}]
 
 
@@ -254,19 +260,19 @@ def test_growth_is_a_leak_only_if_it_goes_on_when_the_fault_is_repeated(tmp_path
         return grown if has_fault(spec, "reset", "cache") else PASS
 
     lab = Lab(tmp_path, behave)
-    results = lab.search(make_shop(is_disposable=True), 400)
+    results = lab.search(make_shop(is_created_per_run=True), 400)
     assert (len(results.findings), results.exit_code) == (findings, findings)
     leak = lab.scenarios[lab.labels.index("leak")]["spec"]
     assert leak["expect"] == [{"check": "noLeaks", "of": "web", "tolerance": {"fileDescriptors": 80}}]
 
 
 def test_under_an_audit_a_protected_workload_is_refused_because_it_is_protected():
-    shop = replace(make_shop(is_disposable=True), protected=["database"])
+    shop = replace(make_shop(is_created_per_run=True), protected=["database"])
     experiments = list_experiments(shop, replace(PASS, has_audit=True), allows_data_loss=False)
     (refusal,) = [
         experiment.refusal
         for experiment in experiments
-        if (experiment.shape, experiment.target) == ("replace", "database")
+        if (experiment.shape.name, experiment.target) == ("replace", "database")
     ]
     assert "--protect" in refusal
 
@@ -274,14 +280,14 @@ def test_under_an_audit_a_protected_workload_is_refused_because_it_is_protected(
 @pytest.mark.parametrize("has_audit", [True, False])
 def test_an_audit_is_not_failed_by_replacing_a_pod_whose_data_goes_with_it(has_audit):
     control = replace(PASS, has_audit=has_audit)
-    experiments = list_experiments(make_shop(is_disposable=True), control, allows_data_loss=False)
-    refused = [(planned.shape, planned.target) for planned in experiments if planned.refusal]
+    experiments = list_experiments(make_shop(is_created_per_run=True), control, allows_data_loss=False)
+    refused = [(planned.shape.name, planned.target) for planned in experiments if planned.refusal]
     assert refused == list(product(("vanish", "replace"), ("database", "cache"))) * has_audit
 
 
 def test_a_reproducer_lacks_the_other_default_bounds_that_its_run_broke(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("audit", "restarts") if spec["timeline"] else PASS)
-    lab.search(make_shop(is_disposable=True, expect=[{"check": "audit"}]), 100)
+    lab.search(make_shop(is_created_per_run=True, expect=[{"check": "audit"}]), 100)
     assert get_bounds(lab.scenarios[1]["spec"], "restarts")
     assert [entry["check"] for entry in lab.read_reproducer()["expect"]] == [
         "audit",
@@ -295,7 +301,7 @@ def test_failures_of_one_link_are_one_finding_but_a_rollout_and_a_kill_are_two(t
         is_front = has_fault(spec, "web", '"kill"') or has_fault(spec, "web", '"restart"')
         return fail("errorRate") if is_front or has_fault(spec, "NetworkPartition", "cache") else PASS
 
-    findings = Lab(tmp_path, behave).search(make_shop(is_disposable=True), 900).findings
+    findings = Lab(tmp_path, behave).search(make_shop(is_created_per_run=True), 900).findings
     assert [finding.title for finding in findings] == ["Roll out web", "Kill web", "Cut off web → cache"]
 
 
@@ -360,7 +366,7 @@ def test_damage_that_cannot_be_reset_stops_the_search_and_keeps_the_finding(tmp_
 @pytest.mark.parametrize("allows_data_loss", [False, True])
 def test_a_running_system_loses_data_only_with_the_option(tmp_path, allows_data_loss):
     store, shop = Lab(tmp_path), Lab(tmp_path)
-    store.search(make_store(is_disposable=False), allows_data_loss=allows_data_loss)
+    store.search(make_store(is_created_per_run=False), allows_data_loss=allows_data_loss)
     shop.search(make_shop(), allows_data_loss=allows_data_loss)
     assert (
         any(has_fault(scenario["spec"], "loseUnsynced") for scenario in store.scenarios) == allows_data_loss
@@ -383,7 +389,7 @@ def test_a_database_without_a_data_volume_is_not_restarted_without_the_option(ch
     (database,) = (member for member in subject.members if member.name == "database")
     database.pods[-1]["spec"]["containers"][0].update(change)
     experiments = list_experiments(subject, PASS, allows_data_loss=False)
-    assert {planned.shape for planned in experiments if planned.refusal} == {
+    assert {planned.shape.name for planned in experiments if planned.refusal} == {
         *refused,
         "clock",
         "replace",
@@ -394,7 +400,9 @@ def test_a_database_without_a_data_volume_is_not_restarted_without_the_option(ch
 def test_a_protected_workload_is_neither_killed_nor_replaced_nor_reset():
     subject = replace(make_shop(), protected=["bank"])
     experiments = list_experiments(subject, WITH_BANK, allows_data_loss=False)
-    assert [planned.shape for planned in experiments if planned.target == "bank" and not planned.refusal] == [
+    assert [
+        planned.shape.name for planned in experiments if planned.target == "bank" and not planned.refusal
+    ] == [
         "longOutage",
         "pause",
     ]
@@ -407,12 +415,12 @@ def test_a_protected_workload_is_neither_killed_nor_replaced_nor_reset():
 def test_a_redis_on_a_volume_is_killed_without_the_option_only_if_it_logs_its_writes(arguments, is_refused):
     server = redis(arguments) | {"volumeMounts": [{"name": "claim", "mountPath": "/data"}]}
     subject = replace(
-        make_store(is_disposable=False), members=inventory(workload("db", "app=db", server)).workloads
+        make_store(is_created_per_run=False), members=inventory(workload("db", "app=db", server)).workloads
     )
     (kill,) = (
         planned
         for planned in list_experiments(subject, None, allows_data_loss=False)
-        if planned.shape == "killAndRestart"
+        if planned.shape.name == "killAndRestart"
     )
     assert bool(kill.refusal) == is_refused
 
