@@ -36,13 +36,14 @@ from faultlab_chaos.contract.wire import (
     CollectProbes,
     InjectionsStatus,
     OpenProbes,
+    PodRef,
     Problem,
     ReadCounters,
     SendProbes,
     WantedInjections,
 )
 from faultlab_chaos.errors import RequestRefused, RequestTooLate
-from faultlab_chaos.injectors import observe
+from faultlab_chaos.injectors import find_worker, observe
 from faultlab_chaos.metering.service import Meters
 from faultlab_chaos.traffic.service import TrafficService
 
@@ -102,6 +103,7 @@ class Agent:
         app.router.add_post("/v1/observe", _make_handler(Observe, self._observe))
         app.router.add_post("/v1/cpu", _make_handler(ReadCpu, self._read_cpu))
         app.router.add_post("/v1/usage", _make_handler(ReadUsage, self._read_usage))
+        app.router.add_post("/v1/worker", _make_handler(PodRef, self._find_worker))
         app.router.add_post("/v1/data", _make_handler(SearchContainer, self._search_container))
         app.router.add_post("/v1/meter", _make_handler(ReadMeters, self._read_meters))
         app.router.add_post("/v1/counters", _make_handler(ReadCounters, self._read_counters))
@@ -278,6 +280,10 @@ class Agent:
         """Returns the resource usage of the requested containers, read in a dedicated thread."""
         # Reading a container that leaks threads is slow, and must not use up the shared thread pool.
         return await asyncio.wrap_future(self._usage_thread.submit(read_usage, self._finder, request))
+
+    async def _find_worker(self, pod: PodRef) -> msgspec.Struct:
+        """Returns the container's busiest worker process, found in a worker thread."""
+        return await asyncio.to_thread(find_worker, self._finder, pod)
 
     async def _search_container(self, request: SearchContainer) -> msgspec.Struct:
         """Returns a container's database files. A slow volume holds up only the thread of these searches."""

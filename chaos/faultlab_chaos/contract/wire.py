@@ -11,6 +11,7 @@ All requests carry `Authorization: Bearer KEY`. Bodies are JSON.
 - `POST /v1/probes/send` (`SendProbes` -> `SentProbes`): one-way datagrams, from one pod to another's socket.
 - `POST /v1/probes/collect` (`CollectProbes` -> `CollectedProbes`): nonces that arrived; closes sockets.
 - `POST /v1/counters` (`ReadCounters` -> `Counters`): what an injection did to packets, also after its end.
+- `POST /v1/worker` (`PodRef` -> `ChildProcess`): the container's busiest worker process.
 - `POST /v1/traffic/...`: see `traffic`. `POST /v1/observe`: see `observation`.
 - `GET /v1/capabilities` -> `Capabilities`. `GET /healthz`, `GET /metrics` (Prometheus): without a key.
 
@@ -131,6 +132,17 @@ class NetworkInjection(Injection, frozen=True, tag="network"):
     """
 
 
+class ChildProcess(msgspec.Struct, frozen=True, rename="camel"):
+    """A process below a container's main process."""
+
+    pid: int = 0
+    """Its id on the node; 0 stands for no process."""
+    start_ticks: int = 0
+    """Its start time, which reveals a reused id."""
+    label: str = ""
+    """Its name and its id in the container, such as `python (PID 8)`."""
+
+
 class ProcessInjection(Injection, frozen=True, tag="process"):
     """Containers whose processes are paused (`held`) or killed."""
 
@@ -150,6 +162,10 @@ class ProcessInjection(Injection, frozen=True, tag="process"):
     Older agents ignore this, and not every runtime allows it, so known successors are listed in `held` as
     well.
     """
+    children: tuple[tuple[PodRef, ChildProcess], ...] = ()
+    """The one process to kill in each of these containers. Not together with `held` or `killed`."""
+    children_killed: bool = False
+    """Whether an agent has confirmed these kills, so that a restarted agent does not miss the processes."""
 
 
 class ClockInjection(Injection, frozen=True, tag="clock"):

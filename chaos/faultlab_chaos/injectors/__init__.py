@@ -24,6 +24,7 @@ from faultlab_chaos.injectors.lie.injector import LieInjector
 from faultlab_chaos.injectors.network.injector import NetworkInjector
 from faultlab_chaos.injectors.observers import observe as observe
 from faultlab_chaos.injectors.partition.injector import PartitionInjector
+from faultlab_chaos.injectors.process.children import find_worker as find_worker
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.stress.injector import StressInjector
 

@@ -207,7 +207,8 @@ def _build_record(fault: FaultResource) -> FaultRecord:
         began_at=status.began_at,
         onsets={onset.name: onset.began_at for onset in status.onsets},
         when=getattr(fault.spec, "when", None) or "",
-        action=action if isinstance(action, str) else "",
+        # The judge takes a member under an action as stopped, but one that lost a child process runs on.
+        action=action if isinstance(action, str) and action != "killChild" else "",
         restarts={restart.name: restart.count for restart in status.restarts},
         nth=getattr(fault.spec, "nth", None) or 1,
         kept_down=getattr(fault.spec, "down_until_heal", True),

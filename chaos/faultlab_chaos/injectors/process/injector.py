@@ -1,4 +1,5 @@
-"""Pauses and kills containers, at once or at a failpoint that their program names.
+"""Pauses and kills containers, at once or at a failpoint that their program names, or kills one of their
+child processes.
 
 A kill names the container by its id. The one that the kubelet starts in its place has another id, so it is
 never killed by mistake. A restart is delayed by hiding the exit from the runtime.
@@ -19,6 +20,7 @@ from faultlab_chaos.contract.wire import InjectionState, Leftover, PodRef, Proce
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_chaos.injectors.process.capability_checks import make_checks
+from faultlab_chaos.injectors.process.children import kill_child
 from faultlab_chaos.injectors.process.successors import SuccessorWatcher, Watch
 from faultlab_chaos.injectors.subject import POD as SUBJECT_POD
 from faultlab_chaos.injectors.traced import check_trigger, container_only, get_pending_trigger
@@ -98,9 +100,10 @@ class ProcessInjector:
 
     def check(self, injection: ProcessInjection) -> None:
         """Raises RequestRefused for too many pods, or an invalid pod, trigger or signal number."""
-        check_count(f"pods of {injection.id}", len(injection.held) + len(injection.killed), MAX_PODS)
+        pods = _list_pods(injection)
+        check_count(f"pods of {injection.id}", len(pods), MAX_PODS)
         check_trigger(injection.trigger)
-        for pod in (*injection.held, *injection.killed):
+        for pod in pods:
             check_pod(pod)
         if not 0 < injection.signal <= MAX_SIGNAL:
             raise RequestRefused(f"signal {injection.signal} of {injection.id}: expected 1 to {MAX_SIGNAL}")
@@ -111,20 +114,22 @@ class ProcessInjector:
         """
         wanted: dict[_Key, ProcessInjection] = {}
         for injection in injections:
-            for pod in (*injection.killed, *injection.held):
+            for pod in _list_pods(injection):
                 wanted[owner, injection.id, pod] = injection
         # Release the owner's targets that are no longer requested, or that switch between pause and kill.
         for key, target in list(self._targets.items()):
-            if key[0] == owner and (key not in wanted or target.kill != (key[2] in wanted[key].killed)):
+            if key[0] == owner and (key not in wanted or target.kill != _kills(wanted[key], key[2])):
                 self._targets.pop(key).release()
         self._watch_successors(owner, wanted)
         found = self._finder.find({container_only(pod) for _, _, pod in wanted})
         for key, injection in wanted.items():
             pod = key[2]
-            target = self._targets.setdefault(key, _Target(kill=pod in injection.killed))
+            target = self._targets.setdefault(key, _Target(kill=_kills(injection, pod)))
             trigger = injection.trigger or (Trigger(UNNAMED) if injection.mark else None)
             target.trigger, target.error = get_pending_trigger(trigger, pod), ""
             inject = self._kill if target.kill else self._pause
+            if injection.children:
+                inject = self._kill_child
             try:
                 inject(injection, pod, target, found[container_only(pod)])
             except ChaosError as error:
@@ -255,6 +260,20 @@ class ProcessInjector:
         if not target.is_waiting and pod != SUBJECT_POD:
             _log.info("sent signal %d to process %d of pod %s", injection.signal, container.pid, pod.name)
 
+    def _kill_child(
+        self,
+        injection: ProcessInjection,
+        pod: PodRef,
+        target: _Target,
+        container: Container | ContainerNotFound,
+    ) -> None:
+        """Kills the container's chosen child process, unless that was done before. Raises ChaosError."""
+        if not (target.pid or injection.children_killed):
+            child = dict(injection.children)[pod]
+            kill_child(container, child)
+            target.pid = child.pid
+            _log.info("killed %s of pod %s", child.label, pod.name)
+
     def _wait_for_exits(self, targets: Sequence[_Target]) -> None:
         """Waits for the killed containers among the targets to exit, and sets `error` of any that do not.
 
@@ -266,6 +285,15 @@ class ProcessInjector:
                 while target.problem and time.monotonic() < deadline:
                     time.sleep(0.005)
                 target.error = target.problem
+
+
+def _list_pods(injection: ProcessInjection) -> list[PodRef]:
+    return [*injection.killed, *injection.held, *dict(injection.children)]
+
+
+def _kills(injection: ProcessInjection, pod: PodRef) -> bool:
+    """Returns whether the injection kills the container or a child process of it, rather than pausing it."""
+    return pod in injection.killed or bool(injection.children)
 
 
 def _make_state(key: _Key, target: _Target, problem: str, lease_ms: int) -> InjectionState:

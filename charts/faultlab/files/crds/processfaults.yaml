@@ -228,10 +228,12 @@ spec:
               action:
                 description: 'pause: every process of the member''s container is frozen where it is, and
                   resumes after `duration`. kill: it exits, and its replacement is held until `duration`
-                  is over.'
+                  is over. killChild: one worker process of its program gets SIGKILL, as from the OOM
+                  killer, and the others keep running.'
                 enum:
                 - pause
                 - kill
+                - killChild
                 type: string
               duration:
                 description: How long the fault lasts; more than 0s and at most 1h.
@@ -397,6 +399,10 @@ spec:
               rule: '!has(self.every) || !has(self.when)'
             - message: 'signal and every belong to action: kill: write that, or leave them out'
               rule: self.action == 'kill' || (!has(self.every) && self.signal == 'KILL')
+            - message: 'killChild acts once and at once, and only the program can replace its child: leave
+                when, restartAfter and follow out'
+              rule: self.action != 'killChild' || !(has(self.when) || has(self.restartAfter) || (has(self.target)
+                && self.target.follow))
             - message: 'a pause must last: write a restartAfter of more than 0s, or leave it out'
               rule: '!has(self.restartAfter) || self.action == ''kill'' || !self.restartAfter.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                 || duration(self.restartAfter) > duration(''0s'')'
@@ -858,6 +864,36 @@ spec:
                 maxLength: 40
                 type: string
                 description: When the latest kill was ordered.
+              children:
+                default: []
+                description: 'For killChild: the processes that it ends.'
+                items:
+                  description: A member and the child process to kill.
+                  properties:
+                    name:
+                      description: The member's pod.
+                      maxLength: 63
+                      type: string
+                    process:
+                      description: Its name, and its ID in the container.
+                      maxLength: 253
+                      type: string
+                    pid:
+                      description: Its ID on the node.
+                      type: integer
+                      format: int64
+                    startTicks:
+                      description: Its start time, in clock ticks since the node's boot.
+                      type: integer
+                      format: int64
+                  required:
+                  - name
+                  - process
+                  - pid
+                  - startTicks
+                  type: object
+                maxItems: 16
+                type: array
             type: object
         required:
         - spec

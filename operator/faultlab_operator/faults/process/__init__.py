@@ -3,6 +3,7 @@
 from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, UiAction, Verb
+from faultlab_operator.faults.process.children import choose_children
 from faultlab_operator.faults.process.processes import (
     OBSTACLES,
     choose,
@@ -20,13 +21,14 @@ FAULT: Final = FaultKind(
     verb=Verb("stop", "stops", "stopped"),
     needs="ptrace",
     choose=choose,
+    look_up=choose_children,
     touches=get_targets,
     injections=injections,
     prove=prove,
     measure=recheck_still_serving,
     shift_end_ms=compute_end_shift_ms,
     obstacles=OBSTACLES,
-    makes=lambda fault: "paused" if fault.spec.action == "pause" else "killed",
+    makes=lambda fault: {"pause": "paused", "kill": "killed"}.get(fault.spec.action, "child killed"),
     verb_for=choose_verb,
     kills=lambda fault: frozenset(victim.container for victim in fault.status.killed),
     # A kubelet's SIGTERM to a paused process is delivered only when the pause ends.

@@ -12,6 +12,7 @@ from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
 from faultlab_operator.faults.pods import PodLocation
+from faultlab_operator.faults.process.children import make_child_injection
 from faultlab_operator.faults.process.resource import ProcessFault, Victim
 from faultlab_operator.faults.process.serving import check_still_serving
 from faultlab_operator.faults.roles import choose_containers
@@ -40,7 +41,7 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
     choose_containers(spec, status, scope)
     for other in others:
         shared = status.shared_with(other.status)
-        if shared and "kill" in (spec.action, other.spec.action):
+        if shared and {spec.action, other.spec.action} != {"pause"}:
             raise Refusal(
                 "AlreadyHit",
                 f"{other.metadata.name} already affects {', '.join(shared)} until "
@@ -93,6 +94,9 @@ def _awaits_next_holder(services: "Services", fault: ProcessFault) -> bool:
 
 def choose_verb(fault: ProcessFault) -> Verb:
     """Returns the forms of `kill` or `pause` that describe the fault, with its timing."""
+    if fault.spec.action == "killChild":
+        worker = ", ".join(child.process for child in fault.status.children) or "a worker process"
+        return Verb(f"kill {worker} in", f"kills {worker} in", f"killed {worker} in")
     if fault.spec.action == "kill":
         return Verb("kill", "kills", "killed", fault.spec.timing)
     return Verb("pause", "pauses", "paused", fault.spec.timing)
@@ -108,7 +112,8 @@ def injections(fault: ProcessFault, pods: Mapping[str, PodLocation]) -> dict[str
 
     A target that is missing from `pods` keeps its last known location.
     """
-    build = _make_kill_injection if fault.spec.action == "kill" else _make_pause_injection
+    builders = {"kill": _make_kill_injection, "killChild": make_child_injection}
+    build = builders.get(fault.spec.action, _make_pause_injection)
     refs_by_node = group_targets_by_node(fault.status, {**_get_last_locations(fault), **pods})
     return {node: build(fault, refs) for node, refs in refs_by_node.items()}
 
@@ -196,6 +201,8 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
     _record_victims(fault, onsets, states, target_pods)
     if problem := _describe_unconfirmed(fault, states, target_pods):
         return Proof(False, problem, onsets)
+    if fault.status.children:
+        return Proof(True, f"{choose_verb(fault).done} {fault.status.shown}, as the kernel shows")
     try:
         await check_still_serving(agents, fault, scope)
     except AgentError as error:

@@ -30,10 +30,11 @@ class ProcessFaultSpec(TriggeredSpec):
 
     first: ClassVar[tuple[str, ...]] = ("selector", "target", "action")
 
-    action: Literal["pause", "kill"] = Field(
+    action: Literal["pause", "kill", "killChild"] = Field(
         description="pause: every process of the member's container is frozen where it is, and resumes "
         "after `duration`. kill: it exits, and its replacement is held until `duration` is "
-        "over."
+        "over. killChild: one worker process of its program gets SIGKILL, as from the OOM killer, and "
+        "the others keep running."
     )
     signal: SignalName = Field(default="KILL", description="For kill: the signal to send.")
     every: Duration | None = Field(
@@ -61,6 +62,12 @@ class ProcessFaultSpec(TriggeredSpec):
         Rule(
             "self.action == 'kill' || (!has(self.every) && self.signal == 'KILL')",
             "signal and every belong to action: kill: write that, or leave them out",
+        ),
+        Rule(
+            "self.action != 'killChild' || "
+            "!(has(self.when) || has(self.restartAfter) || (has(self.target) && self.target.follow))",
+            "killChild acts once and at once, and only the program can replace its child: leave when, "
+            "restartAfter and follow out",
         ),
         Rule(
             "!has(self.restartAfter) || self.action == 'kill' || "
@@ -108,6 +115,11 @@ class ProcessFaultSpec(TriggeredSpec):
         )
 
     @property
+    def restart_cause(self) -> str:
+        """The likely cause of a restart after a child process was killed. Empty for the other actions."""
+        return "its program probably exits when it loses a worker" if self.action == "killChild" else ""
+
+    @property
     def lasts(self) -> Duration:
         """The time from injection to heal. A pause ends early if `restartAfter` resumes its member."""
         return self.restart_after or self.duration if self.action == "pause" else self.duration
@@ -121,6 +133,15 @@ class Victim(Model):
     node: str | None = Field(default=None, max_length=253, description="Where the container ran.")
 
 
+class ChildVictim(Model):
+    """A member and the child process to kill."""
+
+    name: StatusName = Field(description="The member's pod.")
+    process: str = Field(max_length=253, description="Its name, and its ID in the container.")
+    pid: int = Field(description="Its ID on the node.")
+    start_ticks: int = Field(description="Its start time, in clock ticks since the node's boot.")
+
+
 class ProcessFaultStatus(ContainerStatus):
     """The affected members."""
 
@@ -128,6 +149,9 @@ class ProcessFaultStatus(ContainerStatus):
         default_factory=list, description="For kill: the containers that it ends."
     )
     killed_at: Time | None = Field(default=None, description="When the latest kill was ordered.")
+    children: Annotated[list[ChildVictim], Field(max_length=16)] = Field(
+        default_factory=list, description="For killChild: the processes that it ends."
+    )
 
 
 class ProcessFault(FaultResource):

@@ -36,5 +36,5 @@ async def check_still_serving(agents: "Agents", fault: ProcessFault, scope: Scop
 
 async def recheck_still_serving(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
     """Repeats `check_still_serving` while the fault has enough time left. Raises AgentError."""
-    if can_recheck(fault):
+    if can_recheck(fault) and not fault.status.children:
         await check_still_serving(agents, fault, scope)

@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjection, Trigger
+from faultlab_chaos.contract.wire import ChildProcess, InjectionState, PodRef, ProcessInjection, Trigger
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
 from faultlab_operator.faults.contract import Scope
@@ -16,6 +16,7 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.impact import record_onsets
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.process import FAULT
+from faultlab_operator.faults.process.children import choose_children
 from faultlab_operator.faults.process.resource import ProcessFault
 
 from tests.support.sentences import assert_mentions
@@ -142,3 +143,24 @@ async def test_a_kill_at_a_failpoint_moves_to_the_successor_of_a_container_that_
     record_onsets(kill.status, dict(proof.onsets))
     later = injection_for(kill, scope(demo_1="third"))
     assert [pod.container_id for pod in (*later.killed, *later.held)] == ["second", "third"]
+
+
+async def test_a_child_process_is_chosen_once_and_named_and_its_container_is_spared() -> None:
+    kill, worker = fault(action="killChild"), ChildProcess(4711, 99, "python (PID 8)")
+    agents = AsyncMock()
+    agents.post.side_effect = [worker, ChildProcess(4712, 100, "python (PID 9)")]
+    FAULT.choose(kill, scope(), ())
+    for _ in range(2):
+        await choose_children(AsyncMock(), agents, kill, scope())
+    injection = injection_for(kill, scope())
+    assert (injection.killed, injection.held, FAULT.kills(kill)) == ((), (), frozenset())
+    assert injection.children == ((scope().pods["demo-1"].ref, worker),)
+    assert FAULT.describe(kill) == "kills python (PID 8) in demo-1"
+
+
+async def test_a_program_without_workers_is_refused() -> None:
+    kill, agents = fault(action="killChild"), AsyncMock()
+    agents.post.return_value = ChildProcess()
+    FAULT.choose(kill, scope(), ())
+    with pytest.raises(Refusal, match="demo-1 has no worker processes"):
+        await choose_children(AsyncMock(), agents, kill, scope())
