@@ -89,6 +89,14 @@ def find(
             help="This workload may lose its data, as a cache may: try all faults on it. May be repeated.",
         ),
     ] = None,
+    optional: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--optional",
+            metavar="WORKLOAD",
+            help="No request may fail while this dependency, such as a cache, is away. May be repeated.",
+        ),
+    ] = None,
     overrides: Overrides = None,
     without: Without = None,
     setup: Setup = None,
@@ -190,6 +198,7 @@ def find(
         allows_data_loss=allow_data_loss,
         protected=protect or (),
         disposable=disposable or (),
+        optional=optional or (),
         requires_complete=require_complete,
         dry_run=dry_run,
         out=out,

@@ -32,6 +32,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
             command,
             protected=_name_workloads(copy, "--protect", command.protected),
             disposable=_name_workloads(copy, "--disposable", command.disposable),
+            optional=_name_workloads(copy, "--optional", command.optional),
         )
         copy.print_plan()
         if command.dry_run:
@@ -82,6 +83,7 @@ def _list_options(command: FindCommand) -> list[str]:
     values += [("--send", action) for action in command.actions]
     values += [("--header", f"{name}: VALUE") for name in parse_headers(command.headers)]
     values += [("--protect", name) for name in command.protected]
+    values += [("--optional", name) for name in command.optional]
     for option, value in values:
         if value:
             words += [option, value]

@@ -87,7 +87,7 @@ def _classify_fault(kind: str, spec: Object) -> Harm | None:
     if kind in _NETWORK_KINDS:
         return None
     if kind == "ProcessFault":
-        return Harm.KILL if spec.get("action") == "kill" else None
+        return None if spec.get("action") == "pause" else Harm.KILL
     if kind == "StressFault":
         return None if spec.get("cpu") else Harm.KILL
     return {"PodFault": Harm.REPLACEMENT, "ClockFault": Harm.EXPIRY}.get(kind, Harm.DAMAGE)

@@ -75,6 +75,7 @@ class FindCommand:
     allows_data_loss: bool
     protected: Sequence[str]
     disposable: Sequence[str]
+    optional: Sequence[str] = ()
     requires_complete: bool
     dry_run: bool
     out: Path | None
@@ -219,9 +220,13 @@ class FindCommand:
         return subject.is_service and not is_set and "arrival" not in subject.load
 
     def _name_workloads(self, subject: Subject) -> Subject:
-        """Returns the subject with the workloads of `--protect` and `--disposable`. Raises CliError."""
+        """Returns the subject with the workloads that options name. Raises CliError."""
         names = [member.name for member in subject.build_data_rule().members]
-        for option, chosen in (("--protect", self.protected), ("--disposable", self.disposable)):
+        for option, chosen in (
+            ("--protect", self.protected),
+            ("--disposable", self.disposable),
+            ("--optional", self.optional),
+        ):
             for name in chosen:
                 if name not in names:
                     raise CliError(
@@ -229,7 +234,11 @@ class FindCommand:
                     )
         if both := [name for name in self.protected if name in self.disposable]:
             raise CliError(f"--protect and --disposable both name {both[0]}: leave one of them out")
-        return replace(subject, protected=self.protected, disposable=self.disposable)
+        if self.optional and (
+            not subject.is_service or (subject.front and subject.front.name in self.optional)
+        ):
+            raise CliError("--optional: expected a dependency of a service, and not what the load goes to")
+        return replace(subject, protected=self.protected, disposable=self.disposable, optional=self.optional)
 
     def _parse_budget(self) -> float:
         """Returns the budget in seconds. Raises CliError."""

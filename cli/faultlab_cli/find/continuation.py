@@ -52,6 +52,8 @@ def compute_fingerprints(
     parts = {"images": images, "load": load, "scenario": [namespace, spec]}
     if setup:  # Without one, the digests are those of earlier versions.
         parts["setup"] = list(setup)
+    if subject.optional:  # A fault that was survived under a looser bound has to be tried again.
+        parts["choice of --optional"] = sorted(set(subject.optional))
     return {
         name: hashlib.sha256(msgspec.json.encode(part, order="deterministic")).hexdigest()[:16]
         for name, part in parts.items()

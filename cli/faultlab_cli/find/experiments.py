@@ -54,6 +54,8 @@ class Experiment:
     """Why the experiment may not run; empty if it may."""
     dependents: Sequence[Workload] = ()
     """The workloads that lose a dependency, directly or not."""
+    is_optional: bool = False
+    """Whether it takes away a workload that `--optional` names, so that no request may fail."""
     build_shorter: Callable[[float], Sequence[Entry]] | None = None
     """Returns the timeline with faults of at most this many seconds. None if they need their length."""
 
@@ -61,6 +63,13 @@ class Experiment:
     def is_on_link(self) -> bool:
         """Whether the target is the calls from one workload to another."""
         return bool(self.component) and self.target != self.component
+
+    @property
+    def takes_component_away(self) -> bool:
+        """Whether callers lose the component, and nothing else is disturbed."""
+        if self.is_on_link:
+            return self.shape.symptom in ("errors", "silence")
+        return self.shape.kills or self.shape.pauses or self.shape.is_severe
 
     def find_refusal(self, rule: DataRule, timeline: Sequence[Entry] | None = None) -> str:
         """Returns why the rule does not permit the faults, or a `timeline` made of them; empty if it does."""

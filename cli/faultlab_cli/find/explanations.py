@@ -52,6 +52,10 @@ _LOGGED_OUT: Final = Explanation(
     "The fault logged the users out, and they stayed so. That is expected if it erased their sessions.",
     "Store the sessions durably. If real clients log in again after a 401, let the Locust file do so too.",
 )
+_OPTIONAL: Final = Explanation(
+    "--optional names this dependency, so no request may fail while it is away.",
+    "Give the calls to it a short timeout, catch their errors, and go on without it.",
+)
 _OF_DATA: Final = Explanation(
     "The system must keep this guarantee under any fault.",
     "Acknowledge a write only once a majority has synced it to disk, and read through a majority.",
@@ -71,7 +75,9 @@ def explain(
     explanation = _BY_CHECK.get(check, _OF_DATA if violation.is_proof else _OF_OTHER_BOUND)
     if shape.explanation and not shape.scope:  # A lock's shape has only one way to fail.
         return shape.explanation
-    if check == "errorRate":
+    if check == "errorRate" and experiment.is_optional:
+        explanation = _OPTIONAL
+    elif check == "errorRate":
         explanation = shape.explanation or (explanation if violation.part else _OF_OTHER_BOUND)
     elif check == "recovered" and observation.ends_logged_out and (experiment.killed or experiment.wait_s):
         explanation = _LOGGED_OUT

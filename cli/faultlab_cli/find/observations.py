@@ -110,6 +110,8 @@ class Observation:
     """The workloads that got work from outside the system's pods, as through a gateway."""
     unaffected_endpoints: Sequence[str] = ()
     """The endpoints that the run's fault did not make fail, the busiest first."""
+    failed_endpoints: Sequence[str] = ()
+    """The endpoints of which the run's fault made more than a stray request fail."""
     growths: Sequence[Growth] = ()
     not_http: Collection[str] = ()
     """The workloads that got work on a port from which they sent no HTTP response."""
@@ -158,6 +160,7 @@ def observe(
     recovery_ms = verdict.service.recovery_ms if verdict.service else None
     ending = (timeline.end_ns - round(OBSERVATION_S * NS_PER_S), timeline.end_ns)
     ends_failing = bool(verdict.service) and _is_failing(requests, *ending)
+    unaffected_endpoints, failed_endpoints = _classify_endpoints(requests, timeline, verdict)
     return Observation(
         verdict=verdict.verdict,
         folder=folder,
@@ -174,7 +177,8 @@ def observe(
         seconds_per_fault=_estimate_seconds_per_fault(run, sent, before),
         traffic=_sum_traffic(run),
         called_by_unknown=_find_called_by_unknown(run),
-        unaffected_endpoints=_find_unaffected_endpoints(requests, timeline, verdict),
+        unaffected_endpoints=unaffected_endpoints,
+        failed_endpoints=failed_endpoints,
         growths=_find_growths(run),
         not_http={
             record.workloads.get(link.callee, link.callee)
@@ -274,32 +278,34 @@ def _find_called_by_unknown(run: RecordedRun) -> list[str]:
     return list(dict.fromkeys(filter(None, map(run.record.workloads.get, pods))))
 
 
-def _find_unaffected_endpoints(
+def _classify_endpoints(
     requests: RequestClassifier, timeline: Timeline, verdict: VerdictDocument
-) -> list[str]:
-    """Returns the endpoints that were served throughout the faults of a run on a service, the busiest first.
+) -> tuple[list[str], list[str]]:
+    """Returns the endpoints that were served throughout the faults of a run on a service, the busiest first,
+    and those that failed repeatedly.
 
     While the Service has no ready pod, a failed connection says nothing about the endpoint.
     """
     period = timeline.list_periods(["fault"]).get("fault")
     if verdict.service is None or period is None:
-        return []
+        return [], []
     was_unready = any(figures.no_endpoint_seconds for figures in verdict.service.connections)
     # Requests that began in the first second may have got past the fault.
     settled_ns = period.windows[0].start_ns + NS_PER_S
     served: Counter[str] = Counter()
-    affected: set[str] = set()
+    affected: Counter[str] = Counter()
     for request in requests.select(period):
         endpoint = request.operation.key or ""
         if not request.problem:
             served[endpoint] += request.operation.start >= settled_ns
         elif not (was_unready and request.failure_kind == "connection"):
-            affected.add(endpoint)
-    return [
+            affected[endpoint] += 1
+    unaffected = [
         endpoint
         for endpoint, count in served.most_common()
         if count >= MIN_REQUESTS and endpoint not in affected and 0 < len(endpoint) <= MAX_TEXT
     ]
+    return unaffected, [endpoint[:MAX_TEXT] for endpoint, count in affected.items() if count > 1]
 
 
 def _find_growths(run: RecordedRun) -> list[Growth]:

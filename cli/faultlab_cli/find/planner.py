@@ -81,7 +81,11 @@ def list_experiments(
         experiments = list(_list_for_store(subject, control))
 
     def apply_rule(experiment: Experiment) -> Experiment:
-        return replace(experiment, refusal=experiment.refusal or experiment.find_refusal(rule))
+        return replace(
+            experiment,
+            refusal=experiment.refusal or experiment.find_refusal(rule),
+            is_optional=experiment.component in subject.optional and experiment.takes_component_away,
+        )
 
     experiments = sorted(map(apply_rule, experiments), key=lambda experiment: shapes.index(experiment.shape))
     ordered = _order([experiment for experiment in experiments if not experiment.refusal])

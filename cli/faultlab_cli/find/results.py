@@ -44,6 +44,8 @@ class ExperimentResult(msgspec.Struct, rename="camel"):
     """Whether its outcome rests on a run with shortened periods."""
     unaffected_endpoints: list[str] | None = None
     """The endpoints that worked while its link failed fast. None for other faults."""
+    failed_endpoints: list[str] = []
+    """The endpoints that failed meanwhile."""
 
     @property
     def is_pair(self) -> bool:

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from faultlab.text import join_names
+from faultlab_cli.find.dependencies import describe_dependencies
 from faultlab_cli.find.experiments import (
     Experiment,
     draw_pair,
@@ -85,6 +86,7 @@ class Search:
             self._results.state = "finished"
         finally:
             self._suspects.report_remaining(is_damaged=is_damaged)
+            self._results.notes += describe_dependencies(self._subject, self._results)
 
     def _watch(self) -> Observation:
         """Runs the subject without faults, and returns that run. Raises Stopped unless it passes."""
@@ -311,6 +313,7 @@ class Search:
         """Keeps what a valid run has measured for the trials of later experiments."""
         if experiment.shape.symptom == "errors":
             self._outcomes[experiment].unaffected_endpoints = list(observation.unaffected_endpoints)
+            self._outcomes[experiment].failed_endpoints = list(observation.failed_endpoints)
         if experiment.shape.partitions and experiment.deposes_leader:
             self._builder.failover_s = observation.failover_s
 

@@ -24,7 +24,7 @@ from faultlab_cli.find.results import Link
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.trials import RECOVERY_S
 from faultlab_operator.common.containers import MESH_SIDECARS
-from faultlab_operator.faults.shapes import POD_START_S, SERVICE_SHAPES, SHAPES, Aim, Shape
+from faultlab_operator.faults.shapes import NO_ERRORS, POD_START_S, SERVICE_SHAPES, SHAPES, Aim, Shape
 from faultlab_operator.resources.duration import Duration
 
 UNPROBED_START_S: Final = 10
@@ -33,7 +33,6 @@ LONG_OUTAGE_S: Final = 40
 """Many clients give up reconnecting after 30 s."""
 VANISH_S: Final = 6
 """Long enough for a deleted pod to be gone before its packets can pass again."""
-_NO_ERRORS: Final = {"check": "errorRate", "during": "fault", "atMost": "0", "ignoreKeepAliveRaces": True}
 
 
 def list_advice(subject: Subject) -> Iterator[str]:
@@ -216,6 +215,10 @@ class ServicePlanner:
                 kill = replace(kill, bounds=[bound], build_shorter=None)
             # New connections would reach the dead pod in the moment before it leaves the Service.
             yield replace(kill, killed=(workload.name,), start_s=start_s, reconnects=not is_front)
+            if not workload.store:  # A store recovers from the loss of one process as it does from a kill.
+                # To exit and be restarted is a sound way of replacing a worker.
+                kill_child = self._build_on(workload, SHAPES["killChild"], aim, phrase)
+                yield replace(kill_child, restarts=1, start_s=start_s)
         pause, may_restart = (
             self._build_on(workload, SHAPES["pause"], aim, phrase),
             bool(list_liveness_probes(workload)),
@@ -228,7 +231,7 @@ class ServicePlanner:
             any_pod = Aim({**aim.target, "mode": "one"}, POD_START_S + start_s)
             rollout = self._build_on(workload, SHAPES["rollout"], any_pod)
             if not (workload.recreates or (workload.kind != "Deployment" and workload.replicas == 1)):
-                rollout = replace(rollout, bounds=[_NO_ERRORS])
+                rollout = replace(rollout, bounds=[NO_ERRORS])
             if workload.owner:
                 refusal = f"a {workload.owner} owns it, whose operator may undo a rollout"
                 rollout = replace(rollout, refusal=refusal)

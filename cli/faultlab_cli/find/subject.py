@@ -35,6 +35,8 @@ class Subject:
     """The names of the workloads that the user says have data that the lab cannot see."""
     disposable: Sequence[str] = ()
     """The names of the workloads whose data the user can lose."""
+    optional: Sequence[str] = ()
+    """The names of the workloads that all endpoints must be able to do without."""
     existing: Inventory | None = None
     """What runs in the namespace already, if `inventory` does not say so and faults can reach it."""
     search: DataSearch | None = None

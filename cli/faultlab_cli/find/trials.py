@@ -16,6 +16,7 @@ from faultlab_cli.find.results import WRITTEN
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, Entry, get_length_s, select_entries
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
+from faultlab_operator.faults.shapes import NO_ERRORS
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
@@ -258,6 +259,8 @@ class TrialBuilder:
         if experiment.shape is WRITTEN:
             own += self._of_own_timeline
         defaults = [*self._bound_restarts(experiment.restarts), *experiment.bounds]
+        if experiment.is_optional:
+            defaults.append(NO_ERRORS)
         if self.checks_responses:
             defaults.append({"check": NO_WRONG_RESPONSES.name})
         if self._is_service:

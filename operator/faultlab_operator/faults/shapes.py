@@ -32,6 +32,9 @@ SLOW_DELAY: Final = "750ms"
 RETRY_AFTER_S: Final = 3
 MAX_AMPLIFICATION: Final = "4.5"
 """Three retries of each call are an ordinary policy. More calls than that are a retry storm."""
+CLOCK_SKEW: Final = "3s"
+"""More than the rounding of a token's times to seconds, and less than the usual leeway of its verifier."""
+NO_ERRORS: Final = {"check": "errorRate", "during": "fault", "atMost": "0", "ignoreKeepAliveRaces": True}
 POD_START_S: Final = 60
 """The time allowed for a new pod to be scheduled, and to pull its image."""
 
@@ -166,6 +169,10 @@ def _build_kill(aim: Aim) -> list[Step]:
     return [Step("ProcessFault", {**_target_container(aim), "action": "kill"}, aim.duration_s)]
 
 
+def _build_child_kill(aim: Aim) -> list[Step]:
+    return [Step("ProcessFault", {**_target_container(aim), "action": "killChild"}, aim.duration_s)]
+
+
 def _build_kill_and_restart(aim: Aim) -> list[Step]:
     spec = {**_target_container(aim), "action": "kill", "restartAfter": QUICK_RESTART}
     return [Step("ProcessFault", spec, aim.duration_s)]
@@ -199,6 +206,11 @@ def _build_clock_jump(aim: Aim) -> list[Step]:
     # The heal sets the clock back, so one fault tests both directions.
     jump = aim.rng.choice(("-1h", "-5s", "5s", "1h")) if aim.rng else "1h"
     return [Step("ClockFault", {**_target_container(aim), "jump": jump}, aim.duration_s)]
+
+
+def _build_clock_skew(aim: Aim) -> list[Step]:
+    # Each workload gets its turn at being ahead, so none needs to be set back.
+    return [Step("ClockFault", {**_target_container(aim), "jump": CLOCK_SKEW}, aim.duration_s)]
 
 
 def _build_cpu_starvation(aim: Aim) -> list[Step]:
@@ -356,6 +368,13 @@ _DECLARED: Final = (
         ),
     ),
     Shape(
+        "killChild",
+        "Kill a worker process of {}",
+        _build_child_kill,
+        scope="special",
+        recovery_remedy="Replace a worker or a pool that has died, or exit so that the container restarts.",
+    ),
+    Shape(
         "rateLimit",
         "Rate-limit the calls of {}",
         _build_rate_limit,
@@ -380,6 +399,17 @@ _DECLARED: Final = (
         recovery_remedy="Give each call a deadline, and resolve the name again for each new connection.",
     ),
     Shape("pause", "Pause {}", _build_pause, scope="special", pauses=True),
+    Shape(
+        "clockSkew",
+        f"Set the clock of {{}} {CLOCK_SKEW} ahead",
+        _build_clock_skew,
+        scope="pod",
+        bounds=[NO_ERRORS],
+        explanation=Explanation(
+            "The clocks of healthy machines differ by a few seconds, so no request may fail.",
+            "Allow some leeway when you check a time from another machine, such as a token's iat or nbf.",
+        ),
+    ),
     Shape("clock", "Move the clock of {} an hour ahead, and back", _build_clock_jump, scope="pod"),
     Shape("killAndRestart", "Kill {} and restart it at once", _build_kill_and_restart, kills=True),
     Shape("powerFailure", "Cut the power of {}", _build_power_failure, kills=True),

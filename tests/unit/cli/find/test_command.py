@@ -56,7 +56,7 @@ def test_a_dry_run_prints_the_plan_and_only_reads(shop):
         "--allow-data-loss",
         "faultlab.dev/chaos=enabled",
     )
-    assert_mentions(result.output, "at most 50", "13 faults to screen", "Advice: With one replica")
+    assert_mentions(result.output, "at most 50", "17 faults to screen", "Advice: With one replica")
     assert {request.method for request in shop.asked} == {"GET"}
 
 
@@ -81,6 +81,8 @@ def test_a_namespace_without_consent_gets_the_plan_and_no_run(shop):
         (["shop", "-n", "other"], "-n"),
         (["shop", "--include", "data"], "--include"),
         (["shop", "--protect", "queue"], "--protect queue"),
+        (["shop", "--optional", "queue"], "--optional queue: expected a workload"),
+        (["shop", "--optional", "web"], "--optional: expected a dependency"),
         (["shop", "--set", "load.users=0"], "load.users"),
         (["shop", "--service", "cache", "--locustfile", "locustfile.py"], "--locustfile is for a service"),
         (["elsewhere"], "no namespace elsewhere"),

@@ -78,6 +78,9 @@ def list_permitted(subject, control=CONTROL, *, target="it", allows_data_loss=Fa
     shapes = {planned.shape.name: not planned.refusal for planned in experiments if planned.target == target}
     for shape in shapes.keys() & {"rollout", "vanish"}:
         assert shapes.setdefault("replace", shapes[shape]) == shapes.pop(shape)
+    for shape, alike in (("killChild", "kill"), ("clockSkew", "clock")):
+        if shape in shapes:
+            assert shapes.pop(shape) == shapes[alike]
     if shapes.pop("longOutage", False):
         for planned in experiments:
             if planned.shape.name in ("longOutage", "coldStart"):
@@ -412,7 +415,7 @@ def test_the_command_plans_no_loss_unless_the_workload_is_disposable(plan, case)
             for result in tested
             if result["target"] == "it" and not result["reason"]
         }
-        assert " ".join(sorted(shapes - {"longOutage"})) == expected
+        assert " ".join(sorted(shapes - {"longOutage", "killChild", "clockSkew"})) == expected
 
 
 def test_the_plan_says_where_the_load_goes_and_why_each_restart_is_safe(plan):

@@ -38,6 +38,7 @@ def test_an_endpoint_that_failed_during_the_fault_is_affected(tmp_path, answer):
     sample = service_run(between(BEGINS, HEALED, answer, "POST /order"), BOUNDS)
     observation = observe(judged(sample, tmp_path), tmp_path, 30)
     assert sorted(observation.unaffected_endpoints) == ["GET /", "GET /cart"]
+    assert observation.failed_endpoints == ["POST /order"]
 
 
 def test_a_failed_recovery_is_worse_than_errors_during_the_fault(tmp_path):

@@ -64,7 +64,7 @@ def test_every_run_is_a_valid_scenario(tmp_path, subject):
     growth = Growth("web", Resource.MEMORY, 40 << 20)
     seen = replace(WITH_BANK, unaffected_endpoints=["GET /"], growths=[growth])
     lab = Lab(tmp_path, lambda spec: seen if has_fault(spec, "503") else WITH_BANK)
-    lab.search(subject, 1600)
+    lab.search(subject, 2000)
     assert "pair" in lab.labels
     for scenario in dict(zip(lab.labels, lab.scenarios, strict=True)).values():
         assert not Destination().find_mistakes(scenario), scenario
@@ -392,6 +392,7 @@ def test_a_database_without_a_data_volume_is_not_restarted_without_the_option(ch
     assert {planned.shape.name for planned in experiments if planned.refusal} == {
         *refused,
         "clock",
+        "clockSkew",
         "replace",
         "vanish",
     }

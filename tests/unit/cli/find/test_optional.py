@@ -1,0 +1,54 @@
+"""The faults under which no request may fail, and what a search says about dependencies."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from faultlab_cli.find.continuation import compute_fingerprints
+from faultlab_cli.find.planner import list_experiments
+from faultlab_cli.find.trials import TrialBuilder
+from faultlab_operator.faults.shapes import NO_ERRORS
+
+from tests.unit.cli.find.fakes import PASS, Lab, fail, has_fault, make_shop
+
+
+def test_no_request_may_fail_under_a_skew_or_while_an_optional_workload_is_away() -> None:
+    shop = replace(make_shop(), optional=["cache"])
+    strict = {
+        (experiment.shape.name, experiment.target)
+        for experiment in list_experiments(shop, PASS, allows_data_loss=True)
+        if NO_ERRORS in TrialBuilder(shop).build(experiment, 0).expect and experiment.shape.name != "rollout"
+    }
+    assert strict == {
+        *((shape, "web → cache") for shape in ("reset", "partition", "loseResponse")),
+        *((shape, "cache") for shape in ("kill", "pause", "longOutage", "vanish")),
+        *(("clockSkew", name) for name in ("web", "cache", "database")),
+    }
+
+
+def test_the_reproducer_of_an_optional_dependency_has_the_bound(tmp_path: Path) -> None:
+    lab = Lab(tmp_path)
+    lab.behave = lambda spec: (
+        fail("errorRate") if NO_ERRORS in spec["expect"] and has_fault(spec, "cache", "reset") else PASS
+    )
+    (finding,) = lab.search(replace(make_shop(), optional=["cache"]), budget_s=900).findings
+    assert "--optional" in finding.rule
+    assert NO_ERRORS in lab.read_reproducer()["expect"]
+
+
+def test_a_search_is_continued_only_with_the_same_optional_workloads() -> None:
+    choices = ([], ["cache"], ["cache", "bank"], ["bank", "cache"])
+    none, one, two, reordered = (compute_fingerprints(replace(make_shop(), optional=o)) for o in choices)
+    assert none != one != two == reordered
+    assert none.keys() == {"images", "load", "scenario"}, "stored searches stay valid"
+
+
+def test_the_summary_lists_failing_endpoints_and_proposes_the_option_only_for_the_cache(
+    tmp_path: Path,
+) -> None:
+    lab = Lab(tmp_path, lambda _: replace(PASS, failed_endpoints=["GET /products"]))
+    lines = [note for note in lab.search(make_shop(), budget_s=900).notes if note.startswith("While")]
+    assert lines == [
+        "While web → database failed, so did GET /products.",
+        "While web → cache failed, so did GET /products. If database can serve these reads, that is a bug: "
+        "add --optional cache.",
+    ]
