@@ -1099,6 +1099,15 @@
       restartAfter: 0s
       duration: 10s
   says: [restartAfter of more than 0s]
+- name: a child process that is killed wherever the leader goes
+  resource:
+    <<: *kill
+    spec:
+      selector: {system: {kind: RaftCluster, name: demo}}
+      target: {role: leader, follow: true}
+      action: killChild
+      duration: 10s
+  says: [killChild acts once]
 - name: a load of two shapes
   resource:
     kind: LoadTest
