@@ -123,9 +123,6 @@ def _recover(sim: ShardsSimulation, faults: ShardsFaults, pool: StoreClientPool,
     unfinished: str | None = ""
     while unfinished is not None and sim.loop.now < end_ns and sim.violation is None:
         sim.loop.run(sim.loop.now + _POLL_NS)
-        # Each lost message costs a move one timeout, so no deadline can hold while losses go on.
-        if end_ns - sim.loop.now < sim.options.recovery_ns // 2:
-            sim.network.loss = 0.0
         unfinished = describe_unfinished_work(sim)
     pool.unread = dict.fromkeys(keys)
     pool.start_burst(len(keys))

@@ -39,6 +39,8 @@ The rest of the frame is for its envelope.
 """
 RETRY_S = 0.02
 BLOCKED_RETRY_S = 1.0
+MIN_RESEND_S = 0.25
+"""The shortest wait for the reply to a chunk, before the chunk is sent again."""
 _TERM_SHIFT = 32
 """A batch number has the leader's term in its high bits, so that a later leader's batches rank higher."""
 
@@ -136,16 +138,23 @@ class Mover:
         self._progress: _Progress | None = None
         self._pending_request: object | None = None
         """A token that identifies the outstanding request; None if there is none."""
+        self._resend_at_s: float | None = None
+        """When to give up the outstanding request; None to wait for the router's own timeout."""
+        self._resend_after_s = MIN_RESEND_S
         self._wait_until_s = 0.0
         self._batch_number = 0
 
     def stop(self) -> None:
         """Forgets the move's progress, because this member is no longer the leader."""
-        self._progress = self._pending_request = None
+        self._progress = self._resend_at_s = self._pending_request = None
 
     def advance(self, term: int) -> None:
         """Takes the next step if one is due. The leader of `term` calls this periodically."""
         self._batch_number = max(self._batch_number, term << _TERM_SHIFT)
+        if self._resend_at_s is not None and self._time() >= self._resend_at_s:
+            # Backing off keeps a target that is only slow from getting every chunk several times.
+            self._resend_after_s *= 2
+            self._resend_at_s = self._pending_request = None
         self._continue()
 
     def _continue(self) -> None:
@@ -268,12 +277,16 @@ class Mover:
     def _send_intermediate(self, giving: OutgoingMove, batch: _Batch, command: bytes, chunks: int) -> None:
         """Sends a command that does not complete the batch, and counts `chunks` as sent if it succeeds.
 
-        Without a reply the command is simply sent again.
+        Without a reply the command is sent again, after a wait that follows the last round trip. A large
+        value has many chunks, and the router's timeout for each lost chunk would add up.
         """
+        sent_at_s = self._time()
+        self._resend_at_s = sent_at_s + self._resend_after_s
 
         def on_response(response: list[Result] | None) -> None:
             if response is None:
                 return
+            self._resend_after_s = max(MIN_RESEND_S, 4 * (self._time() - sent_at_s))
             if response[0] == b"taking":
                 batch.chunks_sent += chunks
             else:
@@ -351,7 +364,7 @@ class Mover:
         def on_reply(result: Result) -> None:
             if self._pending_request is not token:
                 return
-            self._pending_request = None
+            self._resend_at_s = self._pending_request = None
             if isinstance(result, list):
                 on_result(result)
             else:

@@ -53,7 +53,7 @@ def test_no_invariant_is_broken_while_tokens_move_and_everything_goes_wrong(seed
     assert outcome.operations > 50
 
 
-def test_a_move_that_loses_many_chunks_ends_once_the_losses_stop():
+def test_a_move_that_loses_many_chunks_ends_in_time():
     assert run_seed(840000536).violation is None
 
 
