@@ -43,6 +43,7 @@ class Election:
         "_early_campaigns_left",
         "_elapsed",
         "_fruitless_vote",
+        "_is_blocking_election",
         "_last_leader",
         "_rng",
         "_state",
@@ -58,6 +59,8 @@ class Election:
         self._last_leader: NodeId | None = None
         self._fruitless_vote: VoteRequest | None = None
         """The request that this member granted last, unless it has heard a leader since."""
+        self._is_blocking_election = False
+        """Whether this learner has refused a candidate's outdated log since its last campaign or leader."""
         self.restart_timer()
 
     def restart_timer(self) -> None:
@@ -86,6 +89,7 @@ class Election:
         """Restarts the timer with the same timeout, and renews the promise not to vote."""
         self._state.promise.renew()
         self._fruitless_vote = None
+        self._is_blocking_election = False
         self._reset_elapsed()
 
     def tick(self) -> bool:
@@ -140,6 +144,7 @@ class Election:
             term = state.term
             state.set_role("candidate")
         state.leader = None
+        self._is_blocking_election = False
         self.restart_timer()
         self._votes = {state.id: True}
         state.events.append(CoreEvent(type="ElectionStarted", term=term, detail=kind))
@@ -184,6 +189,8 @@ class Election:
         lease promise is in force, except in a leadership transfer.
         """
         state = self._state
+        if state.id in state.configuration.learners and not self._may_vote(request, voted_for=None):
+            self._is_blocking_election = True
         if not (state.config.votes_unconfigured or state.configuration.voters):
             # This member is waiting to be added, or was added and has lost its state.
             self.refuse(request)
@@ -205,9 +212,13 @@ class Election:
         """Returns whether this member is a voter, or was one until a change that is still uncommitted.
 
         In the second case it may be the only member that can commit its removal (thesis, 4.2.2).
+
+        A learner campaigns too after it has refused a candidate's outdated log. That candidate has a
+        promotion of the learner that was overwritten elsewhere, and may be unable to win without its vote.
+        The learner needs a majority of the voters, and leads only until it has brought them up to date.
         """
         state = self._state
-        if state.configuration.has_vote(state.id):
+        if state.configuration.has_vote(state.id) or self._is_blocking_election:
             return True
         log = state.log
         return log.history.latest_index > log.commit and any(
@@ -224,16 +235,17 @@ class Election:
     def _count_higher_priorities(self) -> int:
         """Returns how many distinct priorities above this member's the voters have, up to
         `_MAX_RANKS_WAITED`. Remembers the last known leader and leaves it out, since a lost leader is not
-        worth waiting for.
+        worth waiting for. Nor is a candidate that got this member's vote and has not become the leader.
         """
         state = self._state
         self._last_leader = state.leader or self._last_leader
         priorities = state.config.priorities
         own_priority = priorities.get(name_of(state.id), 0)
+        passed_over = (self._last_leader, self._fruitless_vote and self._fruitless_vote.sender)
         voter_priorities = {
             priorities.get(name_of(voter), 0)
             for voter in state.configuration.voters
-            if voter != self._last_leader
+            if voter not in passed_over
         }
         return min(sum([priority > own_priority for priority in voter_priorities]), _MAX_RANKS_WAITED)
 

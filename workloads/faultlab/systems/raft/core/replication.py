@@ -306,8 +306,14 @@ class Leadership:
 
     @property
     def must_step_down(self) -> bool:
-        """Whether this member's removal is committed, so that it must step down (thesis, 4.2.2)."""
-        return self.removed and self._log.history.latest_index <= self._log.commit
+        """Whether this member has no vote in a committed configuration, so that it must step down (thesis,
+        4.2.2). A learner first commits an entry of its term, which replaces the voters' outdated entries.
+        """
+        return (
+            self.removed
+            and self._log.history.latest_index <= self._log.commit
+            and self._has_committed_in_term()
+        )
 
     def has_work(self) -> bool:
         """Returns whether `flush` would send a message or release a read."""

@@ -6,8 +6,7 @@ and a leader that gets no responses has to make way. Pre-vote and check-quorum e
 6.2 and 9.6). If the options turn them off, the faults that only they can tolerate are left out too:
 
 - without check-quorum, a leader that can send but not receive leads forever, and no entry is committed;
-- without both, any campaign deposes the leader, and a member that receives nothing never stops campaigning;
-- without pre-vote, such a member begins a new term before any other can, if it has the higher priority.
+- without both, any campaign deposes the leader, and a member that receives nothing never stops campaigning.
 
 Degraded members are excluded too: Raft replaces a silent leader, but keeps one whose heartbeats arrive while
 most other messages are late or lost.
@@ -56,11 +55,7 @@ class LastingFaults:
         machine.
         """
         options, process = self._sim.options, self._sim.machines[name].process
-        if kind not in ("deaf", "partly cut"):
-            return True
-        if options.priorities.get(name) and not options.pre_vote:
-            return False
-        if options.check_quorum:
+        if kind not in ("deaf", "partly cut") or options.check_quorum:
             return True
         # Without check-quorum, a leader, or a candidate whose votes have arrived, would lead forever.
         may_lead = process is not None and process.node.core.role in ("leader", "candidate")

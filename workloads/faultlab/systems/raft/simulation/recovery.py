@@ -7,8 +7,6 @@ chosen that is a quorum of every configuration in use. The other machines get fa
 applied everything that was committed before.
 """
 
-from itertools import permutations
-
 from msgspec.structs import replace
 
 from faultlab.systems.raft.simulation.supervisor import Supervisor
@@ -69,29 +67,12 @@ class Recovery:
     def _choose_core(self) -> tuple[str, ...]:
         """Chooses the healthy machines, leaving out some that no quorum needs."""
         names = list(self._sim.machines)
-        if self._can_learner_block_election():
-            return tuple(names)
         self._rng.shuffle(names)
         outside: list[str] = []
         for name in names[: self._rng.randint(1, len(names))]:
             if self._supervisor.can_spare([*outside, name]):
                 outside.append(name)
         return tuple(name for name in self._sim.machines if name not in outside)
-
-    def _can_learner_block_election(self) -> bool:
-        """Returns whether a member counts on the vote of a learner whose log is more recent than its own.
-
-        That happens when a new leader has overwritten the learner's promotion, but not yet on that member.
-        The learner refuses its vote and never campaigns, so a quorum may not be enough to elect a leader.
-        """
-        for learner, member in permutations(self._sim.list_processes(), 2):
-            if (
-                learner.id in learner.node.core.configuration.learners
-                and member.node.core.configuration.has_vote(learner.id)
-                and _get_log_end(learner) > _get_log_end(member)
-            ):
-                return True
-        return False
 
     def _poll(self) -> None:
         """Stops the run once the cluster has recovered and all operations have started.
@@ -161,10 +142,3 @@ class Recovery:
             f"({', '.join(self.core)}), and entry {self._commit_goal} was committed before: "
             f"{states or 'no member is running'}"
         )
-
-
-def _get_log_end(process: Process) -> tuple[int, int]:
-    """Returns the term and the index of the last entry, by which elections compare logs."""
-    core = process.node.core
-    last = core.entries[-1] if core.entries else core.snapshot
-    return last.term, last.index

@@ -481,3 +481,35 @@ def test_a_message_of_a_member_that_was_removed_says_nothing_to_the_leader() -> 
     raft = leader_of("a", "b", "c")
     raft.step(AppendResponse("x", "a", 1, 99, False, 0, 0))
     assert raft.commit == 1
+
+
+def test_a_learner_that_refuses_an_outdated_candidate_leads_until_the_voters_are_up_to_date() -> None:
+    """`b` asks for the vote because it has a promotion of the learner, which term 2 has overwritten."""
+    raft = make(log=(1, 2), commit=1, voters=("b", "c", "d"), learners=("a",))
+    raft.step(vote_request(3, last=(2, 1)))
+    sync(raft)
+
+    time_out(raft)
+    raft.step(VoteResponse("b", "a", raft.term, True, False))
+    assert raft.role == "candidate", "the learner's own vote does not count"
+    raft.step(VoteResponse("c", "a", raft.term, True, False))
+    sync(raft)
+    accept(raft, "b", 3)
+    assert raft.role == "leader"
+
+    accept(raft, "c", 3)
+    assert (raft.role, raft.commit) == ("follower", 3)
+    assert TimeoutNow("a", "b", raft.term) in sent(sync(raft))
+
+
+@pytest.mark.parametrize("hears_leader", [False, True])
+def test_a_learner_does_not_campaign_if_another_member_can_lead(hears_leader: bool) -> None:
+    raft = make(log=(1, 2), commit=1, voters=("b", "c", "d"), learners=("a",))
+    raft.step(vote_request(3, last=(2, 1) if hears_leader else (3, 2)))
+    if hears_leader:
+        raft.step(append(3, (2, 2), sender="c"))
+
+    for _ in range(4 * ELECTION_TICKS):
+        raft.tick()
+
+    assert (raft.role, raft.term) == ("follower", 3)

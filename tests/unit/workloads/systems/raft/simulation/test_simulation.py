@@ -166,7 +166,7 @@ def test_a_leader_whose_queue_outlasts_impatient_clients_makes_progress(seed: in
 
 
 @pytest.mark.slow
-def test_all_members_together_elect_a_leader_after_a_promotion_was_overwritten() -> None:
+def test_a_majority_elects_a_leader_after_a_promotion_was_overwritten() -> None:
     """In this run, the only voter with a recent log is the former leader."""
     assert simulate(830004596).violation is None
 
@@ -178,7 +178,7 @@ def test_a_voter_with_a_long_timeout_gets_its_turn_beside_a_deaf_candidate() -> 
 
 
 @pytest.mark.slow
-def test_without_pre_vote_the_preferred_member_is_not_left_half_connected() -> None:
+def test_without_pre_vote_a_half_connected_preferred_member_does_not_block_the_election() -> None:
     assert simulate(830007923).violation is None
 
 
