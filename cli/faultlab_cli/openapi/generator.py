@@ -21,6 +21,7 @@ from faultlab_cli.openapi.document import ApiDocument, is_local_path
 from faultlab_cli.openapi.ids import omit_calls
 from faultlab_cli.openapi.locustfile import name_variables, render_locustfile, render_pages, save_locustfile
 from faultlab_cli.openapi.options import LoadOptions
+from faultlab_cli.openapi.pace import choose_pace
 from faultlab_cli.openapi.pages import PageTrial
 from faultlab_cli.openapi.safety import Reason, describe_left_out
 from faultlab_cli.openapi.service import Service
@@ -180,6 +181,7 @@ class LoadGenerator:
             for line in lines:
                 notify(line)
             if trial.calls:
+                self._pace = choose_pace([trial.fastest_s.get(call.name, 0) for call in trial.calls])
                 return self._save(trial.calls, trial.login, folder)
         if not (self._options.explores or self._is_root_missing()):
             return None
@@ -222,7 +224,7 @@ class LoadGenerator:
         return file
 
     def _render(self, calls: Sequence[Call], login: Login | None) -> str:
-        return render_locustfile(calls, login, self._headers, self._options.host_header)
+        return render_locustfile(calls, login, self._headers, self._options.host_header, self._pace)
 
     def drop(self, names: Collection[str]) -> list[str]:
         """Removes these calls from the saved Locust file, and those that need their ids. Returns all of them.

@@ -8,6 +8,7 @@ import jinja2
 from faultlab.load.api_calls import Call, Login
 from faultlab.load.browser import Form
 from faultlab_cli.openapi.options import LoadOptions
+from faultlab_cli.openapi.pace import Pace, choose_pace
 from faultlab_cli.openapi.pages import PageTrial
 
 
@@ -17,16 +18,34 @@ def name_variables(headers: Iterable[str]) -> dict[str, str]:
 
 
 def render_locustfile(
-    calls: Sequence[Call], login: Login | None, headers: Iterable[str], host_header: str | None = None
+    calls: Sequence[Call],
+    login: Login | None,
+    headers: Iterable[str],
+    host_header: str | None = None,
+    pace: Pace | None = None,
 ) -> str:
     """Returns a Locust file that sends the calls, and audits the creates that have a reader."""
     has_audit = any(call.audit for call in calls)
-    return _render("locustfile.py.j2", headers, host_header, calls=calls, login=login, has_audit=has_audit)
+    return _render(
+        "locustfile.py.j2",
+        headers,
+        host_header,
+        calls=calls,
+        login=login,
+        has_audit=has_audit,
+        pace=pace or Pace(),
+    )
 
 
 def render_pages(trial: PageTrial, options: LoadOptions) -> str:
     """Returns a Locust file that gets the trial's pages and submits its forms."""
-    return _render("pages.py.j2", options.headers, options.host_header, trial=trial, format_form=_format_form)
+    names = [f"GET {page}" for page in trial.pages] + [form.name for form in trial.forms]
+    pace = choose_pace([trial.fastest_s[name] for name in names])
+    if not options.explores:  # Nobody has asked for this load, so it must not pile requests up.
+        pace = pace._replace(max_in_flight=1)
+    return _render(
+        "pages.py.j2", options.headers, options.host_header, trial=trial, pace=pace, format_form=_format_form
+    )
 
 
 def _render(template: str, headers: Iterable[str], host_header: str | None, **values: object) -> str:

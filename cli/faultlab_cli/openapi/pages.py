@@ -6,6 +6,7 @@ The result has no page, token or account that only the trial has, so the load al
 import contextlib
 import html
 import itertools
+import math
 import re
 import time
 from collections import Counter
@@ -66,7 +67,8 @@ class PageTrial:
         """The reason or the HTTP status, by method and path."""
         self.server_errors: dict[str, int] = {}
         self._shown_again: set[str] = set()
-        self._fast: set[str] = set()
+        self.fastest_s: dict[str, float] = {}
+        """The shortest latency, by method and path."""
 
     def describe_writes(self) -> list[str]:
         """Returns a line for the plan if forms may be submitted."""
@@ -93,7 +95,7 @@ class PageTrial:
             with self._note_failure(form):
                 self._submit(browser, form, browser.account.name)
         common = [path for path in self._crawl(browser) if path in pages]
-        self.pages = [path for path in common if f"GET {path}" in self._fast] or common
+        self.pages = [path for path in common if self.fastest_s[f"GET {path}"] < SLOW_S] or common
         self.left_out |= {f"GET {path}": Reason.SLOW for path in common if path not in self.pages}
         for form in forms:
             if form.page not in common or is_sign_up(form):
@@ -108,7 +110,7 @@ class PageTrial:
             self.left_out[name] = Reason.NO_FORM
 
     def _request(self, method: str, path: str, _status: int, **options: Any) -> httpx.Response:
-        """Sends a request unless the time is over, and notes whether it was fast or got a 5xx."""
+        """Sends a request unless the time is over, and notes its latency or its 5xx."""
         started = time.monotonic()
         if started > self._deadline:
             return httpx.Response(NO_RESPONSE)
@@ -116,8 +118,8 @@ class PageTrial:
         name = f"{method} {path.partition('?')[0] if method == 'POST' else path}"
         if response.is_server_error:
             self.server_errors[name] = response.status_code
-        elif time.monotonic() - started < SLOW_S:
-            self._fast.add(name)
+        else:
+            self.fastest_s[name] = min(time.monotonic() - started, self.fastest_s.get(name, math.inf))
         return response
 
     def _crawl(self, browser: Browser) -> dict[str, str]:
@@ -237,7 +239,7 @@ class PageTrial:
                 self._shown_again.add(form.name)
         if len(statuses) > 1:
             raise LeftOut(form.status)
-        if form.name not in self._fast:
+        if self.fastest_s[form.name] >= SLOW_S:
             raise LeftOut(Reason.SLOW)
         return form
 

@@ -4,6 +4,7 @@ The result has no id or account of the trial. It only says which response suppli
 """
 
 import contextlib
+import math
 import re
 import shlex
 import time
@@ -107,7 +108,8 @@ class Trial:
         self._sampled: set[str] = set()
         """The reads that succeeded with sample ids before anything was created."""
         self._tried: list[Call] = []
-        self._fast: set[str] = set()
+        self.fastest_s: dict[str, float] = {}
+        """The shortest latency of each operation that succeeded."""
 
     def list_writes(self) -> list[str]:
         """Returns the names of all writes that the trial and the load may send."""
@@ -139,19 +141,19 @@ class Trial:
         self._confirm_audits()
 
     def _request(self, method: str, path: str, name: str, **options: Any) -> httpx.Response:
-        """Sends a request, and notes whether it succeeded and was fast. Raises LeftOut after the deadline."""
+        """Sends a request, and notes whether it succeeded and how fast. Raises LeftOut after the deadline."""
         started = time.monotonic()
         if started > self._deadline:
             raise LeftOut(Reason.NO_TIME)
         response = self._service.request(method, path, **options)
-        self._last_responses[f"{method} {name}"] = response
+        name = f"{method} {name}"
+        self._last_responses[name] = response
         if response.is_success:
-            self.succeeded.add(f"{method} {name}")
-            self.server_errors.pop(f"{method} {name}", None)
-            if time.monotonic() - started < SLOW_S:
-                self._fast.add(f"{method} {name}")
-        elif response.is_server_error and f"{method} {name}" not in self.succeeded:
-            self.server_errors[f"{method} {name}"] = response.status_code
+            self.succeeded.add(name)
+            self.server_errors.pop(name, None)
+            self.fastest_s[name] = min(time.monotonic() - started, self.fastest_s.get(name, math.inf))
+        elif response.is_server_error and name not in self.succeeded:
+            self.server_errors[name] = response.status_code
         return response
 
     def _send(self, call: Call, client: Client | None = None) -> httpx.Response:
@@ -351,7 +353,7 @@ class Trial:
             with self._note_failure(call.name):
                 self._send(call)
                 self._send(call, newcomer if call.name.startswith("GET") else self._client.fork())
-                if call.name not in self._fast:
+                if self.fastest_s[call.name] >= SLOW_S:
                     raise LeftOut(Reason.SLOW)
 
     def _confirm_audits(self) -> None:

@@ -174,7 +174,7 @@ class Client:
         return response
 
     def send_any(self, calls: Sequence[Call]) -> None:
-        """Sends a random one of the calls, unless there is none or it lacks an id."""
+        """Sends a random one of the calls, unless there is none or it lacks an id. Files of 0.5.0 use it."""
         # An id is missing if a list is empty, or after a failed request, which Locust has recorded.
         with contextlib.suppress(LookupError):
             self.send(random.choice(calls))

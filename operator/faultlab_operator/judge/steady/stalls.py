@@ -107,8 +107,21 @@ def find_endpoint_stalls(tally: Tally, min_length_ns: int, before: Tally | None)
 
 
 def find_stuck_users(tally: Tally, requests: Iterable[JudgedRequest]) -> SilentUsers:
-    """Counts the users who had one request hang for most of the time. `requests` are those of the tally."""
-    waits = ((request.user, request.span) for request in requests if request.failed and request.hung)
+    """Counts the users who had one request hang for most of the time. `requests` are those of the tally.
+
+    A user of an open loop does not wait, and shows that by being served at the same endpoint meanwhile.
+    """
+    served_ns: defaultdict[tuple[User, str], list[int]] = defaultdict(list)
+    for request in tally.requests.select(tally.period):
+        if not request.problem:
+            served_ns[request.user, request.endpoint].append(request.operation.start)
+    waits = []
+    for request in requests:
+        # Requests that were sent together with this one do not count.
+        second_half = Window((request.operation.start + request.end_ns) // 2, request.end_ns)
+        starts_ns = served_ns[request.user, request.endpoint]
+        if request.failed and request.hung and not any(map(second_half.contains, starts_ns)):
+            waits.append((request.user, request.span))
     return _count_silent_users(tally.period, waits, len(tally.users))
 
 

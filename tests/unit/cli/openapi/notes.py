@@ -31,6 +31,8 @@ class Notes:
         self.needs_login = needs_login
         self.next_id = 2
         self.loses_notes = False
+        self.release = threading.Event()
+        """Requests for /hang wait for this."""
         self.paths = {
             "/notes": {"get": {}, "post": taking(title=TEXT)},
             "/notes/{note_id}": {**ID, "get": {}, "put": taking(title=TEXT), "delete": {}},
@@ -96,6 +98,9 @@ def serve(api):
     class Handler(BaseHTTPRequestHandler):
         def respond(self):
             body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
+            if self.path == "/hang":
+                api.requests.append("GET /hang")
+                api.release.wait()
             with lock:
                 status, content, *headers = api.answer(
                     self.command, self.path, body, self.headers["Authorization"] or self.headers["Cookie"]
@@ -116,6 +121,7 @@ def serve(api):
             ) as client:
                 yield client
         finally:
+            api.release.set()
             server.shutdown()
 
 

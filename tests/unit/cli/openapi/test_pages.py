@@ -69,6 +69,12 @@ def test_the_file_has_no_token_and_no_page_of_the_trials_account():
     assert mask_source(Masker(), text) == text
 
 
+def test_requests_pile_up_only_in_a_load_that_was_asked_for():
+    trial = run_trial(Guestbook())
+    assert "max_in_flight = 20\n" in render_pages(trial, COPY)
+    assert "max_in_flight = 1\n" in render_pages(trial, replace(COPY, explores=False))
+
+
 @pytest.mark.parametrize("change", [{"allows_writes": False}, {"is_copy": False, "is_isolated": False}])
 def test_forms_need_permission_and_a_copy(change):
     site = Guestbook()

@@ -28,9 +28,11 @@ user = locustfile.Visitor(environment)
 user.on_start()
 locustfile.HEADERS["Authorization"] = "expired"
 user.call()
+user._in_flight.join()
 print([user.api.send(call).ok for call in reversed(locustfile.CALLS)])
 user.create()
 user.call()
+user._in_flight.join()
 locustfile.acknowledged_creates_are_readable(environment)
 """
 

@@ -93,6 +93,17 @@ def test_users_who_hang_while_others_are_served_count_by_their_share(
 
 
 @pytest.mark.slow
+def test_users_of_an_open_loop_are_not_stuck_on_one_request(tmp_path: Path) -> None:
+    habits = dict.fromkeys(range(10), "frozen")
+    made = service_run(only("frozen", hangs(BEGINS, HEALED)), ERRORS, users=30, habits=habits)
+    for event in made.history:
+        event.key = "GET /"
+        if event.type == "invoke":  # Each user who hangs is joined with two who go on.
+            event.session = (event.process if event.session is None else event.session) % 10
+    assert recounted(made, tmp_path).verdict == "Pass"
+
+
+@pytest.mark.slow
 def test_users_who_back_off_after_a_failure_prove_nothing(tmp_path: Path) -> None:
     made = service_run(between(BEGINS, HEALED, UNAVAILABLE, "GET /products"), ERRORS, **FAST)
     later = [event.process for event in made.history if event.error and event.type == "fail"][1:]
