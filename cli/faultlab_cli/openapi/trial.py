@@ -9,10 +9,12 @@ import re
 import shlex
 import time
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
 from typing import Any, Final
 
 import httpx
 
+from faultlab.load.api_audit import BY_ID, Create, State, is_busy, list_replaced, read_values, select_pending
 from faultlab.load.api_calls import USER_NAME, Call, Client, Id, Login, build_path
 from faultlab.masking import Masker
 from faultlab.text import format_count, join_names
@@ -31,7 +33,8 @@ MAX_PASS_S: Final = 90
 SLOW_S: Final = 1.5
 """A slower operation would often exceed the default `requestTimeout` without any fault."""
 WORKER_WAIT_S: Final = 5
-"""How long a new object may take to become readable."""
+"""How long a new object may take to become readable, or to settle."""
+SETTLING_READS: Final = 10
 MAX_QUOTE_LENGTH: Final = 300
 
 
@@ -108,6 +111,8 @@ class Trial:
         self._sampled: set[str] = set()
         """The reads that succeeded with sample ids before anything was created."""
         self._tried: list[Call] = []
+        self._indistinct: set[str] = set()
+        """The creates without an audit because a read does not show whether it returns their very object."""
         self.fastest_s: dict[str, float] = {}
         """The shortest latency of each operation that succeeded."""
 
@@ -339,12 +344,12 @@ class Trial:
             is_shown = text is not None and fields[UNIQUE] in text
             if text is not None and (is_shown or is_declared) and not (call.audit or expires):
                 call = call._replace(
-                    audit=Call(self._reads[item].name, ids), shows=UNIQUE if is_shown else ""
+                    audit=Call(self._reads[item].name, ids), shows=UNIQUE if is_shown else BY_ID
                 )
             # While a worker is behind, a request for a queued object would rightly get a 404.
             if (is_shown or is_declared) and not is_queued:
                 (self._own if is_shown or is_new else self._listed).setdefault(item, ids)
-        return call
+        return call._replace(pending=self._learn_pending(call)) if call.audit else call
 
     def _confirm_calls(self) -> None:
         """Repeats each call on the objects that were written to and on new ones, and drops it if it fails."""
@@ -356,21 +361,45 @@ class Trial:
                 if self.fastest_s[call.name] >= SLOW_S:
                     raise LeftOut(Reason.SLOW)
 
+    def _get_object(self, create: Create) -> httpx.Response:
+        """Returns the response to the read with which the audit looks for the object."""
+        return self._service.request("GET", create.path, headers=self._client.headers)
+
+    def _learn_pending(self, call: Call) -> dict[str, Any]:
+        """Creates an object, and returns the first values of those fields that then change by themselves."""
+        first = read_values(self._send(call))
+        for attempt in range(SETTLING_READS):
+            latest = read_values(self._get_object(self._client.acknowledged[-1]))
+            first = latest | first
+            if attempt and not any(map(is_busy, latest.values())):
+                return select_pending(first, latest)
+            time.sleep(WORKER_WAIT_S / SETTLING_READS)
+        return {}  # It waits for something else than a worker, as an order waits for its payment.
+
     def _confirm_audits(self) -> None:
-        """Drops the audit of each create whose objects are not all readable after the other calls."""
+        """Drops the audit of each create whose objects are not all recognized after the other calls."""
         deadline = time.monotonic() + WORKER_WAIT_S
-        unreliable = set()
-        for name, path, text in self._client.acknowledged * 2:  # Reading may consume an object.
-            while name not in unreliable:
-                response = self._service.request("GET", path, headers=self._client.headers)
-                if response.is_success and text in response.text:
+        creates = self._client.acknowledged
+        self._indistinct = {create.name for create in list_replaced(creates)}
+        for create in {create.name: create for create in creates}.values():
+            # A service may answer for any id, and then a lost object would look like a stored one.
+            unknown = replace(create, path=create.path.replace(create.key, _make_unknown_id(create.key)))
+            if unknown.classify(self._get_object(unknown)) is State.SETTLED:
+                self._indistinct.add(create.name)
+        unreliable = set(self._indistinct)
+        for create in creates * 2:  # Reading may consume an object.
+            while create.name not in unreliable:
+                response = self._get_object(create)
+                if create.classify(response) in (State.PENDING, State.SETTLED):
                     break
                 if time.monotonic() > deadline:
-                    unreliable.add(name)
+                    unreliable.add(create.name)
+                    if response.is_success:
+                        self._indistinct.add(create.name)
                 time.sleep(0.2)
         for index, call in enumerate(self.calls):
             if call.name in unreliable:
-                self.calls[index] = call._replace(audit=None, shows="")
+                self.calls[index] = call._replace(audit=None, shows="", pending={})
 
     def list_candidates(self) -> list[str]:
         """Returns the left-out operations that might reach a further service, the likeliest first.
@@ -415,7 +444,18 @@ class Trial:
         yield from describe_left_out(left_out, needs_credential=self._advises_header)
         if self.document.unread_paths:
             yield f"Not counted: {format_count(self.document.unread_paths, 'path')}, malformed or external."
+        if self._indistinct:
+            yield f"No audit for {join_names(sorted(self._indistinct))}: reads cannot tell objects apart."
+        for call in self.calls:
+            if call.pending:
+                fields = join_names([name[:100] for name in call.pending], limit=3)
+                yield f"After {call.name}, {fields} must settle within auditTimeout (by default 30 s)."
         if audited:
             yield f"The audit reads back every acknowledged {join_names(audited)}."
         elif self.list_writes():
             yield "No create could be read back reliably, so there is no audit, and lost data goes unnoticed."
+
+
+def _make_unknown_id(key: str) -> str:
+    """Returns an id of the same form, which is unlikely to exist."""
+    return f"{key}9999" if key.isdigit() else f"{key[:-4]}0000"

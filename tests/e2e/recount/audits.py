@@ -10,7 +10,7 @@ def without_quotations(run: Run, sentence: str) -> str:
     for report in (line["value"] for line in run.history if line["f"] == "users"):
         for audit in report.get("audits", ()):
             sentence = re.sub(rf"{re.escape(audit['file'])}:{audit['line']}\b", "", sentence)
-            if audit["outcome"] in ("failed", "swallowed", "abandoned", "alwaysTrue"):
+            if audit["outcome"] in ("failed", "swallowed", "abandoned", "alwaysTrue", "undecided"):
                 sentence = sentence.replace(audit["message"].removesuffix("."), "")
     for line in run.history:
         if line["f"] == "failed-assertion":

@@ -17,6 +17,13 @@ A listener finds the remaining time in it.
 DEFAULT_TIMEOUT_S: Final = 30.0
 GRACE_S: Final = 10.0
 """The listeners are cut off this much later, so that one which waits for all of its time can still assert."""
+SETTLING_AUDIT: Final = "accepted_work_finishes"
+"""The name of the audit which checks that accepted work finishes, as opposed to that data is kept."""
+
+
+class UndecidedError(Exception):
+    """An audit of the lab's own could not reach a result. The message says why, and what to change."""
+
 
 Outcome = Literal[
     "passed",
@@ -28,6 +35,7 @@ Outcome = Literal[
     "abandoned",
     "swallowed",
     "alwaysTrue",
+    "undecided",
 ]
 """Only the first two are a result.
 
@@ -36,6 +44,7 @@ Outcome = Literal[
 `abandoned`: it returned while the function in `message` had yet to finish.
 `swallowed`: it caught the failure in `message`, and no retry made up for that.
 `alwaysTrue`: it asserted a tuple, at the location in `message`.
+`undecided`: it raised UndecidedError with `message`.
 """
 
 

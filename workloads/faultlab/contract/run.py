@@ -239,6 +239,8 @@ class CheckRecord(msgspec.Struct, frozen=True, rename="camel"):
     """True if the result is `unknown` because a busy machine may have caused what was measured."""
     ad_hoc: bool = False
     """True if `prevented_by` is no declared alternative, so that nothing shows it to be the cause."""
+    unsettled: bool = False
+    """True if an audit found accepted work that was not lost, but unfinished when its wait ended."""
 
 
 class LockResult(msgspec.Struct, frozen=True, rename="camel"):

@@ -1,4 +1,4 @@
-"""Sends and audits the calls of a load that `faultlab find` has generated.
+"""Sends the calls of a load that `faultlab find` has generated.
 
 The trial and the generated Locust files both use this module, so they send the same requests. Users keep
 those files, so the names in them must stay. The trial runs in the command line, which must not import Locust.
@@ -7,18 +7,16 @@ those files, so the names in them must stay. The trial runs in the command line,
 import base64
 import contextlib
 import json
-import os
 import random
 import re
 import string
 import threading
-import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 from uuid import uuid4
 
-from faultlab.contract.audits import TIMEOUT_VARIABLE
+from faultlab.load.api_audit import Create, CreateAudit, read_fields
 
 USER_NAME = re.compile("user_?name|login", re.I)
 
@@ -47,8 +45,9 @@ class Call(NamedTuple):
     data: Any = None
     headers: Any = None
     audit: "Call | None" = None  # Reads what this call has created.
-    shows: str = ""  # The text that the audit expects in the response.
+    shows: str = ""  # The text by which the audit recognizes the object, or {id} if only its id does.
     is_action: bool = False  # Whether a POST may change the objects whose ids it gets.
+    pending: Mapping[str, Any] = {}  # The values that a new object loses once its work is done.
 
 
 class Login(NamedTuple):
@@ -58,27 +57,6 @@ class Login(NamedTuple):
     header: str
     prefix: str
     is_basic: bool
-
-
-def flatten(body: Any, prefix: str = "") -> dict[str, Any]:
-    """Returns the possible ids in a JSON value, by names such as `owner.id`. Lists give their first item."""
-    if isinstance(body, list):
-        return flatten(body[0], f"{prefix}0.") if body else {}
-    if not isinstance(body, dict):
-        return {prefix[:-1] or "id": body} if type(body) in (str, int) and str(body).strip(".") else {}
-    fields = {}
-    for name, value in body.items():
-        fields.update(flatten(value, f"{prefix}{name}."))
-    return fields
-
-
-def read_fields(response: Any) -> dict[str, Any]:
-    """Returns the fields of a response's JSON, or else the id at the end of its Location header."""
-    try:
-        fields = flatten(response.json())
-    except (ValueError, RecursionError):
-        fields = {}
-    return fields or flatten(response.headers.get("Location", "").rstrip("/").rpartition("/")[2])
 
 
 def format_value(value: Any) -> str:
@@ -122,7 +100,7 @@ class Client:
         self.headers = headers
         self._given_headers = dict(headers)
         self.objects: dict[str, dict[str, Any]] = {}
-        self.acknowledged: list[tuple[str, str, str]] = []  # The create's name, a path, and its text.
+        self.acknowledged: list[Create] = []
         self.name = f"fl{uuid4().hex[:10]}"
         self.password = f"Aa1!{uuid4().hex[:16]}"
         self.account = self.name
@@ -169,8 +147,11 @@ class Client:
             fields = read_fields(response) | {f"path:{index}": value for index, value in enumerate(ids)}
             self.objects[call.name] = fields | {"{unique}": unique}
             if call.audit:
-                path = build_path(call.audit, [fields[field] for _, field in call.audit.ids])
-                self.acknowledged.append((call.name, path, self.fill(call.shows, unique)))
+                shows = self.fill(call.shows, unique)
+                create = Create(call.name, (target, body), response.status_code, shows, call.pending)
+                with contextlib.suppress(KeyError):
+                    create.path = build_path(call.audit, [fields[field] for _, field in call.audit.ids])
+                self.acknowledged.append(create)
         return response
 
     def send_any(self, calls: Sequence[Call]) -> None:
@@ -217,13 +198,12 @@ def build_path(call: Call, ids: Sequence[Any]) -> str:
     return re.sub(r"\{.*?\}", lambda _: quote(format_value(next(values)), safe=""), call.name.split()[1])
 
 
-class Api:
+class Api(CreateAudit):
     """What the users of a load share: the calls, the credential, and the acknowledged creates."""
 
     def __init__(self, calls: Sequence[Call], headers: dict[str, str], login: Login | None = None) -> None:
+        super().__init__(headers)
         self.calls = calls
-        self.headers = headers
-        self.acknowledged: list[tuple[str, str, str]] = []
         self._login = login
         self._login_lock = threading.Lock()
         self._account: Client | None = None
@@ -255,51 +235,3 @@ class Api:
             with self._login_lock, contextlib.suppress(requests.RequestException):
                 if self._account.log_in(self._login):
                     self.headers.update(self._account.headers)
-
-    def find_lost(self, host: str) -> list[str]:
-        """Returns the paths of the acknowledged creates that are still gone when `auditTimeout` ends.
-
-        If that cannot be decided, it raises RuntimeError or the error of a request without a response.
-        """
-        import requests
-        from gevent.pool import Pool
-
-        deadline = time.monotonic() + float(os.environ.get(TIMEOUT_VARIABLE, "30"))
-        unread = set(self.acknowledged)
-        lost: set[tuple[str, str, str]] = set()
-        errors: dict[str, Exception] = {}
-        late_arrivals: list[float] = []
-        session = requests.Session()
-
-        def read(create: tuple[str, str, str]) -> None:
-            _, path, text = create
-            if time.monotonic() > deadline + 4:  # The lab cuts an audit off soon after its deadline.
-                return
-            try:
-                response = session.get(host + path, headers=self.headers, timeout=5, allow_redirects=False)
-            except requests.RequestException as error:
-                errors[path] = error
-                return
-            errors.pop(path, None)
-            # The service may rewrite the text. But the text of another create means that its id was reused.
-            has_id = path.rstrip("/").split("/")[-1] in map(str, read_fields(response).values())
-            is_rewritten = has_id and not re.search("fl[0-9a-f]{10}", response.text)
-            if 200 <= response.status_code < 300 and (text in response.text or is_rewritten):
-                unread.remove(create)
-                if create in lost:
-                    lost.remove(create)
-                    late_arrivals.append(time.monotonic())
-            elif response.status_code in (200, 404, 410):
-                lost.add(create)
-
-        Pool(8).map(read, list(unread))
-        while unread and time.monotonic() < deadline:  # A worker may still be storing them.
-            time.sleep(0.5)
-            Pool(8).map(read, list(unread))
-        if errors:  # The lab sees only the errors that reach the Locust file.
-            raise errors[min(errors)]
-        if lost and late_arrivals and late_arrivals[-1] > deadline - 5:
-            raise RuntimeError("objects were still arriving: raise auditTimeout")
-        if unread and not lost:
-            raise RuntimeError(f"{len(unread)} objects could not be checked, such as {min(unread)[1]}")
-        return sorted(path for _, path, _ in lost)

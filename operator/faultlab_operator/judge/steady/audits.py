@@ -7,7 +7,7 @@ an audit that may have been misled becomes `unknown`.
 from collections.abc import Sequence
 from typing import Final
 
-from faultlab.contract.audits import Audit
+from faultlab.contract.audits import SETTLING_AUDIT, Audit
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
 from faultlab.text import format_count, join_names
@@ -55,6 +55,7 @@ _UNDECIDED_CLAUSES: Final = {
     "abandoned": "it returned before `{text}` had finished: join the greenlets and threads that it starts",
     "swallowed": "it caught a failed assertion, and no retry made up for that: {text}",
     "alwaysTrue": "it asserts a tuple, which is always true ({text}): remove the parentheses",
+    "undecided": "{text}",
 }
 
 
@@ -115,6 +116,9 @@ def _check_listener(name: str, audits: Sequence[Audit], obstacle: str) -> CheckR
     time_ms = max(audit.time_ms for audit in audits)
     failed = [audit for audit in audits if audit.outcome == "failed"]
     undecided = next(filter(None, map(_explain_undecided, audits)), "")
+    unsettled = any(
+        audit.name == SETTLING_AUDIT and audit.outcome in ("failed", "undecided") for audit in audits
+    )
 
     if failed:
         clause = _join_messages(failed)
@@ -126,13 +130,15 @@ def _check_listener(name: str, audits: Sequence[Audit], obstacle: str) -> CheckR
             )
         if not obstacle:
             damage = Damage(1, "count", clause)
-            return CheckRecord(name, "fail", 0, time_ms, message, check=AUDIT.name, damage=damage)
+            return CheckRecord(
+                name, "fail", 0, time_ms, message, check=AUDIT.name, damage=damage, unsettled=unsettled
+            )
         undecided = f'it found "{clause}", but {obstacle}'
     elif obstacle and not undecided:
         undecided = f"it found nothing wrong, but {obstacle}"
 
     if undecided:
-        return CheckRecord(name, "unknown", 0, time_ms, undecided, check=AUDIT.name)
+        return CheckRecord(name, "unknown", 0, time_ms, undecided, check=AUDIT.name, unsettled=unsettled)
     message = "no assertion failed when the load had ended"
     if any(audit.retried for audit in audits):
         message = "an assertion failed at first, and held when it was tried again"

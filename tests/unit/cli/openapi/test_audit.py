@@ -4,9 +4,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from faultlab.contract.audits import SETTLING_AUDIT
 from faultlab.load.api_calls import Call, Id
 from faultlab_cli.openapi.locustfile import render_locustfile
 
+from tests.support.sentences import assert_mentions
 from tests.unit.cli.openapi.notes import Notes, serve
 from tests.unit.workloads.load.program import running, wait_for_status
 from tests.unit.workloads.load.service.test_audits import _report
@@ -17,7 +19,8 @@ from tests.unit.workloads.load.service.test_own_locustfile import _config
 @pytest.mark.parametrize(
     ("read", "outcome"),
     [
-        (lambda _: (200, {}), "passed"),
+        (None, "passed"),
+        (lambda _: (200, {}), "failed"),
         (lambda _: (404, {}), "failed"),
         (lambda _: (503, {}), "unanswered"),
         (Mock(side_effect=ConnectionResetError), "unanswered"),
@@ -25,11 +28,30 @@ from tests.unit.workloads.load.service.test_own_locustfile import _config
 )
 def test_only_an_object_that_is_gone_fails_the_audit(tmp_path, unused_tcp_port, read, outcome):
     api = Notes()
-    api.read = read
-    create = Call("POST /notes", audit=Call("GET /notes/{id}", [Id("POST /notes", "id")]))
+    api.read = read or api.read
+    create = Call("POST /notes", audit=Call("GET /notes/{id}", [Id("POST /notes", "id")]), shows="{id}")
     code = render_locustfile([create], None, [])
     with serve(api) as client:
         config = _config(tmp_path, client.base_url.port, code, {"env": {"FAULTLAB_AUDIT_TIMEOUT": "1"}})
         with running(config, unused_tcp_port) as base:
             assert wait_for_status(base, lambda status: status["ok"] >= 4)["mayAudit"]
             assert [audit.outcome for audit in _report(base).audits] == [outcome]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("stuck", "outcome"), [(range(10_000), "failed"), ([2], "undecided")])
+def test_unfinished_work_is_not_reported_as_lost(tmp_path, unused_tcp_port, stuck, outcome):
+    api = Notes()
+    api.read = lambda key: (200, {"id": key, "status": "pending" if int(key) in stuck else "done"})
+    read = Call("GET /notes/{id}", [Id("POST /notes", "id")])
+    create = Call("POST /notes", audit=read, shows="{id}", pending={"status": "pending"})
+    code = render_locustfile([create], None, [])
+    with serve(api) as client:
+        config = _config(tmp_path, client.base_url.port, code, {"env": {"FAULTLAB_AUDIT_TIMEOUT": "1"}})
+        with running(config, unused_tcp_port) as base:
+            wait_for_status(base, lambda status: status["ok"] >= 40)
+            report = _report(base)
+    assert [audit.outcome for audit in report.audits] == ["passed", outcome]
+    assert report.audits[1].name == SETTLING_AUDIT
+    assert_mentions(report.audits[1].message, "unfinished", "1 s", "auditTimeout")
+    assert not report.exceptions

@@ -19,7 +19,7 @@ def test_only_a_credential_turns_the_sign_up_off(header, signs_up):
 
 
 def test_the_loads_sign_up_has_the_given_headers(monkeypatch):
-    request = Mock(return_value=Mock(status_code=200, json=lambda: {"token": "a"}, cookies={}))
+    request = Mock(return_value=Mock(status_code=200, json=lambda: {"token": "a"}, cookies={}, headers={}))
     monkeypatch.setattr("requests.request", request)
     api = Api([], {"Host": "localhost:8000"}, Login([Call("POST /signup")], "Key", "", is_basic=False))
     api.log_in("http://api.invalid")

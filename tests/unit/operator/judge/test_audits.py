@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from faultlab.contract.audits import Audit
+from faultlab.contract.audits import SETTLING_AUDIT, Audit
 from faultlab.contract.users import ExceptionTally
 from faultlab_cli.runs import junit
 from faultlab_operator.common.pod_problems import UnreadyContainer
@@ -259,3 +259,12 @@ def test_a_failed_assertion_in_a_stored_run_keeps_its_verdict(tmp_path: Path) ->
     del report["audits"], report["mayAudit"], report["waitedS"]
     verdict = judged(made, tmp_path)
     assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("reportedAtEnd",))
+
+
+@pytest.mark.parametrize(("outcome", "expected"), [("failed", "Fail"), ("undecided", "Inconclusive")])
+def test_unfinished_work_is_told_from_lost_data(tmp_path: Path, outcome: Any, expected: str) -> None:
+    unfinished = replace(FAILED, name=SETTLING_AUDIT, line=20, outcome=outcome, message="it is still pending")
+    verdict = recounted(audited(PASSED, unfinished), tmp_path)
+    assert verdict.verdict == expected
+    assert [check.unsettled for check in verdict.checks] == [False, False, True]
+    assert_mentions(verdict.reasons[0], "it is still pending")

@@ -14,7 +14,7 @@ from typing import Any, Final, Literal
 
 import gevent
 
-from faultlab.contract.audits import TIMEOUT_VARIABLE, Audit, Outcome
+from faultlab.contract.audits import TIMEOUT_VARIABLE, Audit, Outcome, UndecidedError
 from faultlab.load.service.assertions import find_failed_assertion, has_assertion, may_assert
 from faultlab.load.service.errors import MAX_MESSAGE_LENGTH, UserCode, format_error_message, locate
 from faultlab.load.service.exceptions import CONTROL_FLOW_EXCEPTIONS
@@ -46,6 +46,8 @@ class _ListenerCall:
     """The message and the location of the listener's first assertion that failed."""
     crash: str = ""
     """The type name of the listener's first exception other than a failed assertion."""
+    undecided: str = ""
+    """The message of an UndecidedError."""
     is_skipped: bool = False
     """Whether it asserts in a coroutine or a generator that never ran."""
 
@@ -79,6 +81,8 @@ class Auditor:
             self._log.record_exit_code(system_exit.code)
             if system_exit.code:
                 call.crash = call.crash or "SystemExit"
+        except UndecidedError as error:
+            call.undecided = format_error_message(error)
         except BaseException as error:  # gevent.Timeout and what `pytest.fail` raises are no Exception.
             self.record_exception(error)
             log.exception("a listener of the load's end raised an exception")
@@ -157,6 +161,8 @@ def _classify_call(call: _ListenerCall, source: UserCode, *, is_finished: bool) 
         return None
     if trace.unanswered:
         return "unanswered", trace.unanswered
+    if call.undecided:
+        return "undecided", call.undecided
     if call.crash:  # Before a failure, which may be about the work that a crashed greenlet has left undone.
         return "crashed", call.crash
     if call.failure is not None:

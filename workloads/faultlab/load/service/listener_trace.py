@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from gevent import Greenlet
 
+from faultlab.contract.audits import UndecidedError
 from faultlab.load.service.assertions import find_assertions, find_tuple_assertions, has_assertion
 from faultlab.load.service.errors import UserCode
 from faultlab.load.service.loose_ends import LooseEnds
@@ -127,6 +128,8 @@ class ListenerTrace:
         callee = traceback.tb_next.tb_frame if traceback and traceback.tb_next else None
         # gevent.Timeout is no Exception. With it, a listener limits its own wait.
         if not isinstance(error, Exception) or (callee is not None and self._is_own(callee)):
+            return
+        if isinstance(error, UndecidedError):  # Its advice on `auditTimeout` would pass for a timeout.
             return
         text = (
             classify_failure(error, None)[1]

@@ -1,0 +1,223 @@
+"""The audit that a trial derives recognizes each object, waits for its work, and claims nothing else."""
+
+import contextlib
+from collections import Counter
+
+import pytest
+
+from faultlab.contract.audits import TIMEOUT_VARIABLE, UndecidedError
+from faultlab.load import api_audit
+from faultlab.load.api_calls import Api, Client
+from faultlab_cli.openapi.service import Service
+
+from tests.support.sentences import assert_mentions
+from tests.unit.cli.openapi.notes import TEXT, Notes, run_trial, serve, taking
+
+TITLE = {"title": TEXT}
+QUANTITY = {"quantity": {"type": "integer"}}
+PRODUCT = {"product": {"type": "string", "example": "tea"}}
+
+
+class Clock:
+    """Advances only while the audit sleeps."""
+
+    now_s = 0.0
+
+    def monotonic(self):
+        return self.now_s
+
+    def sleep(self, seconds):
+        self.now_s += 10 * seconds
+
+
+@pytest.fixture(autouse=True)
+def clock(monkeypatch):
+    clock = Clock()
+    monkeypatch.setattr(api_audit, "time", clock)
+    monkeypatch.setenv(TIMEOUT_VARIABLE, "0")
+    monkeypatch.setenv("no_proxy", "*")
+    return clock
+
+
+class Load:
+    """Sends the audited create of a trial."""
+
+    def __init__(self, client, trial):
+        (self.call,) = [call for call in trial.calls if call.audit]
+        self.api = Api(trial.calls, {})
+        self._host = str(client.base_url)
+        self._client = Client(Service(client, {}).request, trial.calls, {})
+        self._client.acknowledged = self.api.acknowledged
+
+    def create(self, count):
+        """Sends creates, and dates them a tenth of a second apart."""
+        for _ in range(count):
+            self._client.send(self.call)
+            self.api.acknowledged[-1].acknowledged_s = len(self.api.acknowledged) / 10
+
+    def find_lost(self):
+        return self.api.find_lost(self._host)
+
+    def find_unsettled(self, redelivery_s=600):
+        assert self.find_lost() == []
+        return self.api.find_unsettled(redelivery_s)
+
+
+@contextlib.contextmanager
+def load_on(api, fields=TITLE):
+    api.paths["/notes"]["post"] = taking(**fields)
+    trial = run_trial(api)
+    api.notes.clear()
+    api.next_id = 1
+    with serve(api) as client:
+        yield Load(client, trial)
+
+
+@pytest.mark.parametrize("fields", [TITLE, QUANTITY, PRODUCT])
+def test_objects_whose_ids_were_used_again_are_lost(fields):
+    api = Notes()
+    with load_on(api, fields) as load:
+        load.create(20)
+        assert load.find_lost() == []
+        api.notes.clear()
+        api.next_id = 1
+        load.create(20)
+        assert len(load.find_lost()) == 20
+
+
+@pytest.mark.parametrize("missing", [None, {}, {"error": "no such note"}])
+def test_objects_are_lost_if_their_read_succeeds_without_them(missing):
+    api = Notes()
+    api.read = lambda key: (200, api.notes.get(key, missing))
+    with load_on(api, QUANTITY) as load:
+        load.create(20)
+        api.notes.clear()
+        assert len(load.find_lost()) == 20
+
+
+def test_creates_that_answer_201_without_an_id_are_lost():
+    api = Notes()
+    with load_on(api) as load:
+        load.create(20)
+        api.create = lambda body: (201, body | {"id": None})
+        load.create(20)
+        assert load.find_lost() == ["POST /notes, which answered 201 without an id"] * 20
+
+
+def test_another_response_without_an_id_decides_nothing():
+    api = Notes()
+    with load_on(api) as load:
+        api.create = lambda _: (200, {"error": "try again"})
+        load.create(1)
+        with pytest.raises(UndecidedError, match="200 without an id"):
+            load.find_lost()
+
+
+def test_an_idempotent_create_loses_nothing():
+    """Such as a job that is not queued again while the same one is waiting."""
+    api = Notes()
+    with load_on(api, QUANTITY) as load:
+        load.create(3)
+        api.create = lambda _: (201, api.notes["3"])
+        load.create(3)
+        assert load.find_lost() == []
+
+
+def test_a_file_that_does_not_say_how_to_recognize_an_object_decides_nothing():
+    api = Notes()
+    with load_on(api, QUANTITY) as load:
+        load.call = load.call._replace(shows="")
+        load.create(1)
+        api.read = lambda _: (200, {})
+        with pytest.raises(UndecidedError, match="could not be recognized"):
+            load.find_lost()
+
+
+@pytest.mark.parametrize("read", [lambda _: (200, {"quantity": 0}), lambda key: (200, {"id": key})])
+def test_objects_that_cannot_be_told_apart_get_no_audit(read):
+    api = Notes()
+    api.paths["/notes"]["post"] = taking(**QUANTITY)
+    api.read = read
+    trial = run_trial(api)
+    assert not any(call.audit for call in trial.calls)
+    text = "\n".join(trial.describe())
+    assert_mentions(text, "No audit for POST /notes", "apart")
+    assert "reads back" not in text
+
+
+class Jobs(Notes):
+    """Each note has the fields of `first` until its second read, and then those that `work` returns."""
+
+    def __init__(self, first=None, last=None):
+        super().__init__()
+        self.first = first or {"status": "pending", "result": None}
+        self.work = lambda _: last or {"status": "done", "result": 7}
+        self._reads = Counter()
+
+    def create(self, body):
+        self._reads[str(self.next_id)] = 0
+        return 202, super().create(body | self.first)[1]
+
+    def read(self, key):
+        self._reads[key] += 1
+        if key in self.notes and self._reads[key] > 1:
+            self.notes[key] |= self.work(int(key))
+        return super().read(key)
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "pending"),
+    [
+        (None, None, {"status": "pending"}),
+        ({"done": False, "views": 0}, {"done": True, "views": 1}, {"done": False}),
+        ({"url": None, "error": None}, {"url": "/7.png"}, {"url": None}),
+        ({"status": "pending"}, {"status": "pending"}, {}),
+        ({"seen": "12:00"}, {"seen": "12:01"}, {}),
+    ],
+)
+def test_the_trial_learns_which_fields_settle(first, last, pending):
+    trial = run_trial(Jobs(first, last))
+    assert [call.pending for call in trial.calls if call.audit] == [pending]
+    assert ("must settle within auditTimeout" in "\n".join(trial.describe())) == bool(pending)
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "work", "stuck"),
+    [
+        (None, None, lambda _: {}, 10),
+        (None, None, lambda _: {"status": "running"}, 10),
+        (None, None, lambda key: {"status": "done"} if key % 2 else {}, 5),
+        (None, None, lambda _: {"status": "declined"}, 0),
+        ({"url": None}, {"url": "/7.png"}, lambda _: {"links": {"cancel": "/cancel"}}, 10),
+        ({"url": None}, {"url": "/7.png"}, lambda _: {"error": "no database"}, 0),
+    ],
+)
+def test_work_that_never_moves_fails_and_a_reported_failure_does_not(monkeypatch, first, last, work, stuck):
+    monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
+    api = Jobs(first, last)
+    with load_on(api) as load:
+        api.work = work
+        load.create(10)
+        assert len(load.find_unsettled()) == stuck
+
+
+def test_a_backlog_passes_once_it_has_drained_and_decides_nothing_until_then(monkeypatch, clock):
+    monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
+    api = Jobs()
+    with load_on(api) as load:
+        api.work = lambda key: {"status": "done"} if 5 * key <= clock.now_s else {}
+        load.create(7)
+        with pytest.raises(UndecidedError, match="after 20 s, and the backlog was still draining"):
+            load.find_unsettled()
+        assert load.find_unsettled() == []
+
+
+def test_work_that_was_overtaken_fails_only_after_the_time_for_a_redelivery(monkeypatch):
+    monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
+    api = Jobs()
+    with load_on(api) as load:
+        api.work = lambda key: {"status": "done"} if key > 10 else {}
+        load.create(31)
+        with pytest.raises(UndecidedError, match="may yet redeliver"):
+            load.find_unsettled()
+        assert len(load.find_unsettled(redelivery_s=20)) == 10

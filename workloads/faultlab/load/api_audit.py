@@ -1,0 +1,249 @@
+"""Audits the creates of a generated load: each object must still be there, and its work must finish.
+
+The trial uses this module too. It runs in the command line, which must not import Locust.
+"""
+
+import os
+import re
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Any, Final
+from urllib.parse import unquote
+
+from faultlab.contract.audits import UndecidedError, read_audit_timeout_s
+
+BY_ID: Final = "{id}"
+"""Takes the place of the text of an object that shows only its id."""
+PROGRESS_S: Final = 10
+"""A backlog is draining if an object arrived or settled in this last part of the wait."""
+RECENT_S: Final = 2
+"""The creates of the load's last seconds came after the recovery, so no fault has touched their work."""
+MIN_STALLED_SHARE: Final = 0.2
+"""The share of those that stays unfinished if a worker has stalled, or one of its few processes."""
+_BUSY: Final = re.compile(
+    r"(?i)pending|(en)?queued|waiting|scheduled|received|started|running|processing|retry(ing)?|in.?progress"
+)
+_FAILED: Final = re.compile(r"(?is)(.*\.)?(error|failed)=.*|[^=]*=(fail|error|reject|cancel|abort)\w*")
+"""A field that reports a failure, as NAME=VALUE."""
+
+
+class State(Enum):
+    """What the latest read has shown about a created object."""
+
+    UNKNOWN = auto()
+    LOST = auto()
+    PENDING = auto()
+    SETTLED = auto()
+
+
+def flatten(body: Any, prefix: str = "") -> dict[str, Any]:
+    """Returns the scalars in a JSON value, by names such as `owner.id`. Lists give their first item."""
+    if isinstance(body, list):
+        return flatten(body[0], f"{prefix}0.") if body else {}
+    if not isinstance(body, dict):
+        return {prefix[:-1] or "id": body}
+    fields = {}
+    for name, value in body.items():
+        fields.update(flatten(value, f"{prefix}{name}."))
+    return fields
+
+
+def read_values(response: Any) -> dict[str, Any]:
+    """Returns the scalars of a response's JSON, if it has any."""
+    try:
+        return flatten(response.json())
+    except (ValueError, RecursionError):
+        return {}
+
+
+def read_fields(response: Any) -> dict[str, Any]:
+    """Returns the possible ids in a response's JSON, or else the id at the end of its Location header."""
+    for values in (read_values(response), {"id": _get_last_segment(response.headers.get("Location", ""))}):
+        ids = {
+            name: value
+            for name, value in values.items()
+            if type(value) in (str, int) and str(value).strip(".")
+        }
+        if ids:
+            break
+    return ids
+
+
+def _get_last_segment(path: str) -> str:
+    return path.rstrip("/").rpartition("/")[2]
+
+
+def is_busy(value: Any) -> bool:
+    """Returns whether a value is a usual name for unfinished work, such as `running`."""
+    return bool(_BUSY.fullmatch(str(value)))
+
+
+def select_pending(first: Mapping[str, Any], last: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the first values of an object's fields that have changed, if they can mark unfinished work.
+
+    A status is best, because a result stays empty if the work fails. Counters and times mark nothing.
+    """
+    changed = {name: value for name, value in first.items() if last.get(name, value) != value}
+    statuses = {
+        name: value
+        for name, value in changed.items()
+        if isinstance(value, str) and re.fullmatch("[A-Za-z_-]{1,40}", value)
+    }
+    return statuses or {name: value for name, value in changed.items() if value is None or value is False}
+
+
+@dataclass
+class Create:
+    """An acknowledged create. `name`, `shows` and `pending` are from its `Call`."""
+
+    name: str
+    request: tuple[str, bytes | None]
+    """The path with its query, and the body."""
+    status: int
+    shows: str
+    pending: Mapping[str, Any]
+    path: str = ""
+    """Where the object is read. Empty if the response had no id."""
+    state: State = State.UNKNOWN
+    acknowledged_s: float = field(default_factory=time.monotonic)
+
+    @property
+    def key(self) -> str:
+        """The object's id, as it is written in its path."""
+        return _get_last_segment(self.path)
+
+    def classify(self, response: Any) -> State:
+        """Returns what the response to a read of `path` shows."""
+        if response.status_code in (404, 410):
+            return State.LOST
+        if not 200 <= response.status_code < 300:
+            return State.UNKNOWN
+        has_id = unquote(self.key) in map(str, read_fields(response).values())
+        if self.shows in ("", BY_ID):
+            is_found = has_id
+        else:
+            # The service may rewrite the text. But the text of another create means that its id was reused.
+            is_found = self.shows in response.text or (
+                has_id and not re.search("fl[0-9a-f]{10}", response.text)
+            )
+        if not is_found:
+            # Without `shows`, as in a file of 0.5.0, nothing says that a stored object would look different.
+            return State.LOST if self.shows else State.UNKNOWN
+        values = read_values(response)
+        if any(value and _FAILED.fullmatch(f"{name}={value}") for name, value in values.items()):
+            return State.SETTLED
+        for name, first in self.pending.items():
+            if values.get(name) == first or is_busy(values.get(name)):
+                return State.PENDING
+        return State.SETTLED
+
+
+def list_replaced(creates: Sequence[Create]) -> Iterator[Create]:
+    """Yields the creates whose id was acknowledged again, for another object.
+
+    A request that gets the same id as the last time that it was sent may be idempotent, and replaces nothing.
+    """
+    owners: dict[str, Create] = {}
+    latest_paths: dict[object, str] = {}
+    for create in creates:
+        if create.path and latest_paths.get(create.request) != create.path:
+            if create.path in owners:
+                yield owners[create.path]
+            owners[create.path] = create
+            latest_paths[create.request] = create.path
+
+
+class CreateAudit:
+    """The acknowledged creates of one process, and what has become of them. `headers` go with each read."""
+
+    def __init__(self, headers: dict[str, str]) -> None:
+        self.headers = headers
+        self.acknowledged: list[Create] = []
+        self.wait_s = 0.0
+        """The longest time for which `find_lost` waits."""
+        self._is_draining = False
+
+    def find_lost(self, host: str) -> list[str]:
+        """Reads the objects until all have settled or `auditTimeout` ends, and names those that are gone.
+
+        If that cannot be decided, it raises UndecidedError or the error of a request without a response.
+        """
+        creates = list(self.acknowledged)
+        for create in list_replaced(creates):
+            create.state = State.LOST
+        self._poll(host, [create for create in creates if create.path and create.state is not State.LOST])
+        lost = []
+        unknown = []
+        for create in creates:
+            name = create.path or f"{create.name}, which answered {create.status} without an id"
+            # With another status, a response without an id may report an error in its body.
+            if create.state is State.LOST or (not create.path and create.status == 201):
+                lost.append(name)
+            elif create.state is State.UNKNOWN:
+                unknown.append(name)
+        if lost and self._is_draining:
+            raise UndecidedError("objects were still arriving: raise auditTimeout")
+        if unknown and not lost:
+            raise UndecidedError(f"{len(unknown)} objects could not be recognized, such as {unknown[0]}")
+        return lost
+
+    def find_unsettled(self, redelivery_s: float) -> list[str]:
+        """Returns the paths of the objects whose work was unfinished when `find_lost` stopped waiting.
+
+        Raises UndecidedError if a backlog or a queue's redelivery within `redelivery_s` may explain them.
+        """
+        stuck = [create.path for create in self.acknowledged if create.state is State.PENDING]
+        if not stuck:
+            return []
+        problem = f"{len(stuck)} acknowledged creates were unfinished after {self.wait_s:g} s"
+        if self._is_draining:
+            raise UndecidedError(f"{problem}, and the backlog was still draining: raise auditTimeout")
+        since_s = self.acknowledged[-1].acknowledged_s - RECENT_S
+        recent = [
+            create.state for create in self.acknowledged if create.pending and create.acknowledged_s > since_s
+        ]
+        if recent.count(State.PENDING) <= MIN_STALLED_SHARE * len(recent) and self.wait_s < redelivery_s:
+            raise UndecidedError(
+                f"{problem}, but later ones finished. A queue may have lost them, or may yet redeliver them: "
+                f"set auditTimeout to {redelivery_s:g}s to decide"
+            )
+        return stuck
+
+    def _poll(self, host: str, creates: list[Create]) -> None:
+        """Updates the states of the creates until all have settled or the time is over."""
+        import requests
+        from gevent.pool import Pool
+
+        self.wait_s = read_audit_timeout_s(os.environ)
+        deadline = time.monotonic() + self.wait_s
+        errors: dict[str, Exception] = {}
+        session = requests.Session()
+
+        def read(create: Create) -> None:
+            if time.monotonic() > deadline + 4:  # The lab cuts an audit off soon after its deadline.
+                return
+            try:
+                response = session.get(
+                    host + create.path, headers=self.headers, timeout=5, allow_redirects=False
+                )
+            except requests.RequestException as error:
+                errors[create.path] = error
+                create.state = State.UNKNOWN
+                return
+            errors.pop(create.path, None)
+            state = create.classify(response)
+            if State.UNKNOWN not in (create.state, state) and state is not create.state:
+                self._is_draining = time.monotonic() > deadline - PROGRESS_S
+            create.state = state
+
+        Pool(8).map(read, creates)
+        while time.monotonic() < deadline:  # A worker may still be storing them, or working on them.
+            creates = [create for create in creates if create.state is not State.SETTLED]
+            if not creates:
+                break
+            time.sleep(0.5)
+            Pool(8).map(read, creates)
+        if errors:  # The lab sees only the errors that reach the Locust file.
+            raise errors[min(errors)]
