@@ -27,6 +27,7 @@ from faultlab_cli.find.continuation import (
     read_results,
 )
 from faultlab_cli.find.location import discover_subject, is_scenario_argument, locate_subject
+from faultlab_cli.find.observations import Observation
 from faultlab_cli.find.output import Output
 from faultlab_cli.find.plan import describe_plan
 from faultlab_cli.find.planner import list_experiments
@@ -313,14 +314,21 @@ class FindCommand:
             def show_progress(text: str) -> None:
                 status.update(Text(f"{format_clock(started + budget_s - time.monotonic())} left  {text}"))
 
-            def reduce_load(limited: Collection[str]) -> Subject | None:
+            def reduce_load(control: Observation) -> Subject | None:
                 nonlocal started
-                dropped = generator.drop(limited) if generator and subject.has_generated_load else []
-                if not dropped:
+                if not (generator and subject.has_generated_load):
                     return None
-                results.add_note(
-                    f"Because of a rate limit (429), the load no longer sends {join_names(dropped)}."
-                )
+                if dropped := generator.drop(control.rate_limited):
+                    results.add_note(
+                        f"Because of a rate limit (429), the load no longer sends {join_names(dropped)}."
+                    )
+                elif control.has_unsettled_work and generator.drop_settling():
+                    results.add_note(
+                        "Even without a fault, accepted work did not finish in time, so that is not checked. "
+                        "If the workers are only slow, lower load.users or raise auditTimeout with --set."
+                    )
+                else:
+                    return None
                 self._print(results.notes[-1])
                 started = time.monotonic()  # Like the trial, choosing the load does not count.
                 return subject.use_generated_load(supplied, [*dropped, *subject.left_out_operations])

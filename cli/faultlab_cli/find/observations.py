@@ -64,6 +64,8 @@ class Violation(NamedTuple):
     """Whether it shows lost or wrong data, which needs no valid run."""
     name: str = ""
     """The check with its endpoint and period, which tells two bounds on one figure apart."""
+    is_unsettled: bool = False
+    """Whether an audit failed because accepted work never finished, and not because data was lost."""
 
 
 class Traffic(NamedTuple):
@@ -135,6 +137,8 @@ class Observation:
     """What the Locust file raised, and where."""
     rate_limited: Collection[str] = ()
     """The endpoints that answered 429 at least once."""
+    has_unsettled_work: bool = False
+    """Whether accepted work was unfinished when the audit's wait ended, even if that was no failure."""
 
     @property
     def proofs(self) -> set[str]:
@@ -170,6 +174,7 @@ def observe(
         doubts=verdict.doubts,
         has_recovered=bool(verdict.service and verdict.service.recovered),
         has_audit=any(check.check == "audit" for check in verdict.checks),
+        has_unsettled_work=any(check.unsettled for check in verdict.checks),
         has_correct_responses=bool(verdict.service)
         and check_wrong_responses(requests, timeline).result == "pass",
         has_leader=verdict.leader_before is not None or verdict.leader_after is not None,
@@ -186,7 +191,9 @@ def observe(
             if link.carries_work and not link.is_http
         },
         undecided_checks=[
-            check.name for check in verdict.checks if check.result != "pass" and check.evidence is not None
+            check.name
+            for check in verdict.checks
+            if check.result != "pass" and (check.evidence is not None or check.unsettled)
         ],
         is_down=_is_down(run, verdict),
         starts_failing=bool(verdict.service) and _is_failing(requests, timeline.start_ns, timeline.onset_ns),
@@ -234,7 +241,14 @@ def _list_violations(verdict: VerdictDocument) -> list[Violation]:
     is_invalid = any(DOUBTS[name].invalidates for name in verdict.doubts if name in DOUBTS)
     counted = proofs if is_invalid and proofs else failed
     return [
-        Violation(check.check, check.part, f"{check.name}: {check.message}", is_proof(check), check.name)
+        Violation(
+            check.check,
+            check.part,
+            f"{check.name}: {check.message}",
+            is_proof(check),
+            check.name,
+            check.unsettled,
+        )
         for check in sorted(counted, key=_rank_severity)
     ]
 

@@ -8,7 +8,7 @@ reproducers, to the survived faults at full length, and to pairs.
 import contextlib
 import math
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -49,10 +49,10 @@ class Search:
         allows_data_loss: bool = False,
         chooses_users: bool = False,
         check_services: Callable[[], None] = lambda: None,
-        reduce_load: Callable[[Collection[str]], Subject | None] = lambda _: None,
+        reduce_load: Callable[[Observation], Subject | None] = lambda _: None,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`reduce_load` returns the subject with a load that lacks some endpoints, or None if it cannot.
+        """`reduce_load` returns the subject with a load that avoids a control's problem, or None.
 
         `check_services` is called after the run without faults, and may raise CliError.
         """
@@ -119,12 +119,14 @@ class Search:
         raise Stopped(f"the run without faults did not pass: {'; '.join(control.reasons)}")
 
     def _run_control(self, trial: Trial, purpose: str = "") -> Observation:
-        """Runs the trial without faults, and repeats it without the operations that meet a rate limit."""
+        """Runs the trial without faults, and repeats it with a changed load if the system cannot keep up."""
         control = self._session.run(trial, "control", purpose=purpose)
-        while control.rate_limited and (subject := self._reduce_load(control.rate_limited)):
+        while (control.rate_limited or control.has_unsettled_work) and (
+            subject := self._reduce_load(control)
+        ):
             self._subject = subject
             self._session.replace_subject(subject)
-            control = self._session.run(trial, "control", purpose="Watch it again, without those operations")
+            control = self._session.run(trial, "control", purpose="Watch it again, with the changed load")
         return control
 
     def _plan(self, control: Observation) -> None:

@@ -235,13 +235,20 @@ class LoadGenerator:
             dropped = self._page_trial.drop(names)
             self._pages_file.write_bytes(render_pages(self._page_trial, self._options).encode())
             return dropped
-        calls, login, file = self._saved
+        calls = self._saved[0]
         kept = omit_calls(calls, names)
-        if not kept or len(kept) == len(calls):
-            return []
-        file.write_bytes(self._render(kept, login).encode())
-        self._saved = (kept, login, file)
-        return [call.name for call in calls if call not in kept]
+        return [call.name for call in calls if call not in kept] if kept and self._replace_calls(kept) else []
+
+    def drop_settling(self) -> bool:
+        """Removes the audit of accepted work from the saved Locust file, and returns whether it had one."""
+        return self._replace_calls([call._replace(pending={}) for call in self._saved[0]])
+
+    def _replace_calls(self, calls: Sequence[Call]) -> bool:
+        """Rewrites the saved Locust file with these calls, and returns whether they differ from its own."""
+        earlier, login, file = self._saved
+        file.write_bytes(self._render(calls, login).encode())
+        self._saved = (calls, login, file)
+        return calls != earlier
 
     def list_candidates(self) -> list[str]:
         """Returns the left-out operations that might reach a service which gets no work."""

@@ -17,8 +17,10 @@ from faultlab_cli.openapi import generator, trial
 
 from tests.support.sentences import assert_mentions
 from tests.unit.cli.discovery.objects import app as deployment
+from tests.unit.cli.find.fakes import PASS
 from tests.unit.cli.find.test_command import serve as serve_namespace
 from tests.unit.cli.openapi.notes import TEXT, Notes, serve, taking
+from tests.unit.cli.openapi.test_derived_audit import Jobs
 
 
 @pytest.fixture
@@ -155,13 +157,27 @@ def test_ctrl_c_during_the_cleanup_still_cleans_up_and_prints_the_summary(lab):
     assert close.call_count == 2
 
 
+def test_work_that_does_not_finish_without_a_fault_is_no_longer_audited(lab):
+    def search():
+        reduce_load = lab.search.call_args.kwargs["reduce_load"]
+        assert "accepted_work_finishes" in lab.file.read_text()
+        assert reduce_load(replace(PASS, has_unsettled_work=True))
+        assert reduce_load(replace(PASS, has_unsettled_work=True)) is None
+
+    lab.api = Jobs()
+    lab.search.return_value.run.side_effect = search
+    assert_mentions(find("--allow-writes"), "accepted work did not finish", "not checked")
+    assert "accepted_work_finishes" not in lab.file.read_text()
+    assert "acknowledged_creates_are_readable" in lab.file.read_text()
+
+
 def test_a_rate_limited_call_leaves_the_file_with_those_that_need_its_ids(lab):
     def search():
         reduce_load = lab.search.call_args.kwargs["reduce_load"]
-        subject = reduce_load({"POST /notes"})
+        subject = reduce_load(replace(PASS, rate_limited={"POST /notes"}))
         assert subject.load["locustfile"]["inline"] == lab.file.read_text()
         assert "POST /notes" in subject.left_out_operations
-        assert reduce_load({"GET /notes"}) is None
+        assert reduce_load(replace(PASS, rate_limited={"GET /notes"})) is None
 
     lab.search.return_value.run.side_effect = search
     assert_mentions(find("--allow-writes"), "429", "no longer sends POST /notes")
