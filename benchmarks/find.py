@@ -4,6 +4,7 @@
     python benchmarks/find.py library --only kafka-acks-one --nemesis .venv/bin/faultlab
     python benchmarks/find.py shop [--context kind-faultlab]
     python benchmarks/find.py apps --only FOLDER --disposable db [--fix web]
+    python benchmarks/find.py compose --only FOLDER [--twin] [--first]
     python benchmarks/find.py healthy
     python benchmarks/find.py files --only A.yaml B.yaml --repair env.BUG=none [--client client.py]
 
@@ -11,7 +12,8 @@ A search of a file is interrupted once it has the failure that its case is about
 on the case's alternative. All cases together take hours, so the JSON file is extended case by case.
 
 An app is a folder with k8s.yaml and locustfile.py, and is named like its namespace. `--fix NAME` repairs it
-by setting FIXED=1 in that Deployment.
+by setting FIXED=1 in that Deployment. A Compose application is a folder with compose.yaml, which FIXED=1 in
+the environment repairs. Its bug counts as found if a reproducer fails again, and passes with that repair.
 """
 
 import argparse
@@ -101,9 +103,9 @@ class Bench:
                     process.wait(120)
         return read_results(out)
 
-    def run_twin(self, reproducer: Path, arguments: Sequence[str]) -> str:
-        """Runs a reproducer on the repaired system, and returns its verdict."""
-        out = reproducer.with_name(f"twin-{reproducer.stem}")
+    def run_reproducer(self, reproducer: Path, arguments: Sequence[str], label: str = "twin") -> str:
+        """Runs a reproducer, and returns its verdict. The run's folder begins with `label`."""
+        out = reproducer.with_name(f"{label}-{reproducer.stem}")
         self.call("run", reproducer, *arguments, *self.cluster, "--out", out, "--no-open")
         verdict = read_verdict(out)
         return verdict.verdict if verdict else "no verdict"
@@ -132,7 +134,7 @@ class Bench:
             entry["wanted"] = finding in select(results)
             if repair and (entry["wanted"] or self.options.all_twins):
                 settings = [f"--set={setting}" for setting in repair]
-                entry["twin"] = self.run_twin(
+                entry["twin"] = self.run_reproducer(
                     self.folder / "find" / finding.scenario, [*self.list_load_options(), *settings]
                 )
         return record
@@ -215,7 +217,7 @@ class Bench:
         if repair and results.findings:
             self.apply(arguments[0], repair)
             for entry in calls[-1]["findings"]:
-                entry["twin"] = self.run_twin(self.folder / "find" / entry["scenario"], load)
+                entry["twin"] = self.run_reproducer(self.folder / "find" / entry["scenario"], load)
         return {"calls": calls}
 
     def measure_app(self, app: Path) -> Record:
@@ -235,8 +237,30 @@ class Bench:
             permissions = [f"--disposable={name}" for name in self.options.disposable]
             return self.measure_namespace([app.name, *permissions], app / "locustfile.py", repair)
 
+    def measure_compose(self, app: Path) -> Record:
+        """Searches a Compose application, and runs its reproducers on the bug and on the repaired twin."""
+        compose_file = str(app / "compose.yaml")
+        os.environ["FIXED"] = str(int(self.options.twin))
+
+        def is_done(results: Results) -> bool:
+            return self.options.first and any(finding.confirmed_after_s for finding in results.findings)
+
+        record = summarize(self.search("find", [compose_file, "--allow-writes"], is_done))
+        if self.options.twin:
+            return record | {"isTwin": True}
+        arguments = ["--compose", compose_file, "--locustfile", str(self.folder / "find" / "locustfile.py")]
+        for entry in record["findings"]:
+            for label, is_fixed in (("again", "0"), ("twin", "1")):
+                os.environ["FIXED"] = is_fixed
+                entry[label] = self.run_reproducer(self.folder / "find" / entry["scenario"], arguments, label)
+            if (entry["again"], entry["twin"]) == ("Fail", "Pass"):
+                return record | {"found": True}
+        return record | {"found": False}
+
     def measure(self, group: str, case: str) -> Record:
         """Returns the result of one case of a group."""
+        if group == "compose":
+            return self.measure_compose(Path(case).resolve())
         if group == "apps":
             return self.measure_app(Path(case).resolve())
         if group == "shop":
@@ -297,7 +321,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("group", choices=("library", "shop", "healthy", "files", "apps"))
+    parser.add_argument("group", choices=("library", "shop", "healthy", "files", "apps", "compose"))
     parser.add_argument(
         "--only", nargs="+", default=[], help="these cases of the group; for files, their paths"
     )
@@ -310,6 +334,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--calls", type=int, default=2, help="for a namespace: the limit with --continue")
     parser.add_argument("--disposable", nargs="+", default=[], help="for apps: their stores")
     parser.add_argument("--fix", metavar="DEPLOYMENT", help="for apps: the alternative has FIXED=1 there")
+    parser.add_argument("--twin", action="store_true", help="for compose: search the repaired twin")
+    parser.add_argument("--first", action="store_true", help="for compose: stop at the first confirmation")
     parser.add_argument("--client", type=Path, help="for files: the client of the load")
     parser.add_argument("--set", action="append", default=[], help="for files: a setting of the search")
     parser.add_argument(
@@ -323,7 +349,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--keep", type=Path, help="keep the runs in this folder")
     parser.add_argument("--json", type=file_argument, help="add the results to this file")
     options = parser.parse_args()
-    if options.group in ("files", "apps") and not options.only:
+    if options.group in ("files", "apps", "compose") and not options.only:
         parser.error(f"{options.group} needs --only PATH")
     return options
 
