@@ -48,8 +48,6 @@ class Experiment:
     deposes_leader: bool = False
     blocks_all_clients: bool = False
     """Whether every client has to wait until the fault ends, so that it meets few operations."""
-    worker: str = ""
-    """The workload that is disturbed, if it gets no requests. Only an audit shows whether it still works."""
     refusal: str = ""
     """Why the experiment may not run; empty if it may."""
     dependents: Sequence[Workload] = ()
@@ -115,7 +113,6 @@ def draw_pair(survived: Sequence[Experiment], rng: random.Random) -> Experiment:
         wait_s=first.wait_s + second.wait_s,
         reconnects=first.reconnects and second.reconnects,
         blocks_all_clients=first.blocks_all_clients or second.blocks_all_clients,
-        worker=first.worker or second.worker,
         dependents=(*first.dependents, *second.dependents),
     )
 

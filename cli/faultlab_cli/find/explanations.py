@@ -7,10 +7,15 @@ from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.observations import Observation, Violation
 from faultlab_cli.find.trials import Trial
 from faultlab_operator.faults.shapes import Explanation
+from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS
 
 _SPREADING: Final = Explanation(
     "This endpoint worked while the dependency returned errors, so it need not wait for it.",
     "Give the calls to the dependency a short timeout, and a pool of their own.",
+)
+_STALLED: Final = Explanation(
+    "Once a fault has ended, every workload must do its work again, even if no response depends on it.",
+    "Reconnect, and discard a connection or a session after an error. Or exit, so that it is restarted.",
 )
 _BY_CHECK: Final[Mapping[str, Explanation]] = {
     "audit": Explanation(
@@ -33,6 +38,8 @@ _BY_CHECK: Final[Mapping[str, Explanation]] = {
         "Once a fault has ended, the system must serve all requests again without anybody's help.",
         "Give each call a deadline, and replace connections that have failed.",
     ),
+    "workResumes": _STALLED,
+    "errorsStop": _STALLED._replace(rule="An error that a fault causes must end with the fault."),
     "amplification": Explanation(
         "More than three retries of each call overload a dependency that is already failing.",
         "Retry at one layer only, with a budget and exponential backoff.",
@@ -79,6 +86,8 @@ def explain(
         explanation = _OPTIONAL
     elif check == "errorRate":
         explanation = shape.explanation or (explanation if violation.part else _OF_OTHER_BOUND)
+    elif check == "audit" and any(found.check in AFTERMATH_CHECKS for found in observation.violations):
+        explanation = _STALLED  # What the audit misses may not be lost, but waiting for a worker.
     elif check == "recovered" and observation.ends_logged_out and (experiment.killed or experiment.wait_s):
         explanation = _LOGGED_OUT
     elif check == "recovered":

@@ -18,6 +18,7 @@ from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.leaks.growth import UsageComparison
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
 from faultlab_operator.judge.steady.catalog import (
+    AFTERMATH_CHECKS,
     MIN_REQUESTS,
     NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
@@ -30,14 +31,16 @@ from faultlab_operator.judge.steady.requests import MAX_TEXT, RequestClassifier,
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.wrong_responses import check_wrong_responses
 from faultlab_operator.judge.windows import find_fault_windows, read_load_changes
+from faultlab_operator.runs.diagnostics import WithheldReason
 from faultlab_operator.runs.resource_usage import Resource
-from faultlab_operator.runs.scenario_spec import ExpectEntry
+from faultlab_operator.runs.scenario_spec import ExpectEntry, LinkRate
 
 MAX_BOUNDED_ENDPOINTS: Final = 5
 _SEVERITY: Final = (
     NO_WRONG_RESPONSES.name,
     RESTARTS,
     RECOVERED,
+    *AFTERMATH_CHECKS,
     NO_FALSE_REJECTIONS.name,
     NO_LEAKS.name,
     "amplification",
@@ -98,6 +101,7 @@ class Observation:
     reasons: Sequence[str] = ()
     doubts: Sequence[str] = ()
     has_recovered: bool = False
+    """Whether a service was seen to be back to normal, also behind its front door."""
     has_audit: bool = False
     has_correct_responses: bool = False
     """Whether responses had a 2xx status, and the load accepted them all."""
@@ -108,6 +112,10 @@ class Observation:
     enough requests to judge each of its main endpoints."""
     traffic: Sequence[Traffic] | None = None
     """The busiest first. None if it was not measured."""
+    steady_links: Sequence[LinkRate] = ()
+    """The links that worked steadily before any fault."""
+    withheld_logs: WithheldReason | None = None
+    """Why the run has no logs at all, if they were withheld."""
     called_by_unknown: Sequence[str] = ()
     """The workloads that got work from outside the system's pods, as through a gateway."""
     unaffected_endpoints: Sequence[str] = ()
@@ -172,7 +180,8 @@ def observe(
         violations=_list_violations(verdict),
         reasons=verdict.reasons,
         doubts=verdict.doubts,
-        has_recovered=bool(verdict.service and verdict.service.recovered),
+        has_recovered=bool(verdict.service and verdict.service.recovered)
+        and all(check.result == "pass" for check in verdict.checks if check.check in AFTERMATH_CHECKS),
         has_audit=any(check.check == "audit" for check in verdict.checks),
         has_unsettled_work=any(check.unsettled for check in verdict.checks),
         has_correct_responses=bool(verdict.service)
@@ -181,6 +190,8 @@ def observe(
         members=len(record.members.get(record.system_under_load, ())),
         seconds_per_fault=_estimate_seconds_per_fault(run, sent, before),
         traffic=_sum_traffic(run),
+        steady_links=record.aftermath.list_steady_links() if record.aftermath else (),
+        withheld_logs=run.withheld_logs[0].reason if run.withheld_logs and not run.logs else None,
         called_by_unknown=_find_called_by_unknown(run),
         unaffected_endpoints=unaffected_endpoints,
         failed_endpoints=failed_endpoints,

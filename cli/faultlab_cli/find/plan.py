@@ -13,6 +13,7 @@ from faultlab_cli.find.results import ExperimentResult
 from faultlab_cli.find.session import USUAL_CONTROL_S
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.trials import MAX_CHOSEN_USERS, SPIKE_FACTOR, TrialBuilder
+from faultlab_operator.runs.lead import explain_withheld
 
 
 def describe_plan(
@@ -157,7 +158,12 @@ def describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str
     if not subject.load.get("locustfile"):
         yield "Without --locustfile the load only asks for /, and shows nothing about what that does not use."
     if not control.has_audit:
-        yield "The load has no audit, so lost or duplicated data, or a worker that stops, is no finding."
+        yield "The load has no audit, so lost or duplicated data is no finding."
+    if reason := control.withheld_logs:
+        yield f"Without logs, errors that never stop are no finding: {explain_withheld(reason)}."
+    steady = {link.caller for link in control.steady_links}
+    if unsteady := sorted({link.caller for link in control.traffic or ()} - steady):
+        yield f"The calls of {join_names(unsteady)} are too irregular to show whether they resume."
     if subject.members and control.traffic is None:
         yield "The links could not be measured, so only those that the manifests name are tested."
     elif control.traffic is not None and subject.front:

@@ -117,25 +117,11 @@ class Repairs:
             if observation.proofs:
                 self.data_loss = observation
             if observation.verdict == "Pass":
-                health, reason = self._compare_callers(observation)
-                if health == "healthy" or not is_short:  # A short run can miss a rare call.
-                    return health, reason
+                return "healthy", reason
             if observation.verdict == "Fail" or (showed_damage and observation.shows_damage):
                 return "damaged", reason
             showed_damage = observation.shows_damage
         return "unknown", reason
-
-    def _compare_callers(self, passed: Observation) -> tuple[Health, str]:
-        """Returns `damaged` if a workload that called others in the first run no longer does."""
-        if (
-            self._session.control is not None
-            and self._session.control.traffic is not None
-            and passed.traffic is not None
-        ):
-            callers = {link.caller for link in self._session.control.traffic}
-            if silent := sorted(callers - {link.caller for link in passed.traffic}):
-                return "damaged", f"{join_names(silent)} no longer called anything"
-        return "healthy", "it passed without faults"
 
     def _choose_restarts(self) -> list[str]:
         """Returns the Deployments that the latest fault can have broken: its target, and all callers.

@@ -132,6 +132,7 @@ class Search:
     def _plan(self, control: Observation) -> None:
         """Lists the experiments that suit what the control showed. Results of an earlier call are kept."""
         subject, results = self._subject, self._results
+        self._builder.control = control
         self._builder.checks_responses = "locustfile" in subject.load and control.has_correct_responses
         for note in (*self._builder.notes, *describe_blind_spots(subject, control)):
             results.add_note(note)

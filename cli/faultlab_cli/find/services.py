@@ -110,11 +110,6 @@ class ServicePlanner:
             names += sorted(callers.difference(names))
         return [self._by_name[name] for name in names[1:]]
 
-    def _name_worker(self, workload: Workload) -> str:
-        """Returns the workload's name if neither the load nor another workload calls it, and otherwise ""."""
-        is_called = workload is self._subject.front or workload.name in self._called
-        return "" if is_called else workload.name
-
     def _guess_traffic(self) -> list[Traffic]:
         """Returns the links that the workloads' settings name."""
         guessed = []
@@ -149,7 +144,7 @@ class ServicePlanner:
             http_port=link.port if protocol else None,
             is_grpc=protocol == "gRPC",
         )
-        name, worker = Link(caller.name, callee.name).name, self._name_worker(caller)
+        name = Link(caller.name, callee.name).name
         scopes = ("link", "httpLink") if protocol else ("link",)
         for shape in SERVICE_SHAPES:
             if shape.scope in scopes and (self._may_spike or not shape.has_spike):
@@ -157,7 +152,6 @@ class ServicePlanner:
                     build_experiment(shape, name, name, replace(aim, percent=shape.percent)),
                     component=callee.name,
                     bounds=shape.bounds,
-                    worker=worker,
                     dependents=self._find_dependents(caller),
                 )
         if caller.kind != "Pod":
@@ -169,7 +163,7 @@ class ServicePlanner:
             )
             title = f"Start {caller.name} while {callee.name} is down"
             # To exit and be restarted is a sound way of waiting for a dependency.
-            cold_start = replace(cold_start, target=name, title=title, restarts=None, worker=worker)
+            cold_start = replace(cold_start, target=name, title=title, restarts=None)
             yield self._mark_as_replacing(cold_start, caller)
 
     def _build_outage(self, shape: Shape, dependency: Workload, aim: Aim) -> Experiment:
@@ -188,11 +182,9 @@ class ServicePlanner:
     def _build_on(self, workload: Workload, shape: Shape, aim: Aim, phrase: str | None = None) -> Experiment:
         """Returns the experiment that applies a shape to pods of the workload."""
         dependents = self._find_dependents(workload)
-        workers = filter(None, map(self._name_worker, [workload, *dependents]))
         return replace(
             build_experiment(shape, workload.name, phrase or workload.name, aim),
             component=workload.name,
-            worker=next(workers, ""),
             dependents=dependents,
             bounds=shape.bounds,
         )

@@ -15,7 +15,7 @@ from faultlab_cli.find.results import Finding, Results
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, get_length_s
 from faultlab_cli.find.trials import RECOVERY_S, Trial
-from faultlab_operator.judge.steady.catalog import OBSERVATION_S, RECOVERED, RESTARTS
+from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, OBSERVATION_S, RECOVERED, RESTARTS
 
 MAX_RUNS: Final = 2000
 BACKOFF_S: Final = (0, 10, 20, 40)
@@ -144,7 +144,7 @@ class Session:
         earlier_restarts = self._restarts
         if is_lasting and experiment is not None:
             self._restarts = self._runner.count_recent_restarts()
-            self.health = _assess_health(experiment, trial, observation)
+            self.health = _assess_health(trial, observation)
         self._results.exception = self._results.exception or observation.exception
         self.save()
         self._recorder.show_run(purpose or trial.title, observation)
@@ -227,13 +227,13 @@ class Session:
         self._recorder.save(reproducer)
 
 
-def _assess_health(experiment: Experiment, trial: Trial, observation: Observation) -> Health:
+def _assess_health(trial: Trial, observation: Observation) -> Health:
     """Returns in what state a run with faults has left the subject."""
     checks = [violation.check for violation in observation.violations]
     if RECOVERED in checks and observation.ends_failing and (trial.recovery_s or 0) >= RECOVERY_S:
         # The users of the next run log in anew, which may be all that it takes.
         return "unknown" if observation.ends_logged_out else "damaged"
-    if experiment.worker and not observation.has_audit:
-        return "unknown"
+    if any(check in AFTERMATH_CHECKS for check in checks):
+        return "damaged"
     is_intact = observation.has_recovered and not observation.proofs
     return "healthy" if observation.verdict == "Pass" or is_intact else "unknown"

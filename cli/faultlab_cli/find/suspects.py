@@ -144,7 +144,7 @@ def suspect_damage(result: ExperimentResult) -> None:
     result.suspicion = "the system was damaged afterwards"
     if result.outcome == "survived":
         result.outcome = "inconclusive"
-        result.reason = f"its run passed, but {result.suspicion}; if a worker had stopped, add an audit"
+        result.reason = f"its run passed, but {result.suspicion}"
 
 
 def record_outcome(result: ExperimentResult, trial: Trial, observation: Observation) -> None:

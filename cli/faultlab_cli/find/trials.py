@@ -6,13 +6,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
+import msgspec
+
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.find.experiments import OPERATIONS_MARGIN, OUTAGE, Experiment
 from faultlab_cli.find.locks import list_lock_expectations
 from faultlab_cli.find.observations import MAX_BOUNDED_ENDPOINTS, Growth, Observation, Violation
-from faultlab_cli.find.results import WRITTEN
+from faultlab_cli.find.results import WRITTEN, Link
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, Entry, get_length_s, select_entries
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
@@ -21,16 +23,21 @@ from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
+    AFTERMATH_CHECKS,
+    ERRORS_STOP,
     MIN_REQUESTS,
     NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
     OBSERVATION_S,
     RECOVERED,
     RESTARTS,
+    WORK_RESUMES,
 )
 from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.resources.duration import Duration
+from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S
 from faultlab_operator.runs.resource_usage import Resource
+from faultlab_operator.scenario.expectation import MAX_BASELINE_LINKS
 from faultlab_operator.scenario.resource import MIN_OPERATIONS_PER_FAULT
 
 RECOVERY_S: Final = 35
@@ -62,6 +69,7 @@ POD_REPLACEMENT_S: Final = 10
 """What a replacement of pods usually takes. Its fault's duration is only the longest wait."""
 _RECONNECT_EVERY: Final = "2s"
 """Several times within a fault, so that old connections hide no outage."""
+_CHECKS_OF_FAULTS: Final = (RECOVERED, ERRORS_STOP.name, "failover", "unavailability")
 _CHECKS_OF_ONE_TIMELINE: Final = ("leaderChanged", "leaderUnchanged")
 
 
@@ -118,7 +126,13 @@ class Trial:
         """
         document = copy.deepcopy(scenario)
         document["metadata"]["name"] = name
-        expect = [entry for entry in self.expect if _has_needed_fault(entry, self.timeline)]
+        expect = [dict(entry) for entry in self.expect if _has_needed_fault(entry, self.timeline)]
+        longest_s = self.recovery_s or 0
+        for entry in expect:
+            if entry["check"] in AFTERMATH_CHECKS:
+                # The time that a recovery gets for a pod's start or back-off is added here too.
+                wait_s = DEFAULT_WAIT_S + max(0, (self.recovery_s or 0) - RECOVERY_S)
+                longest_s = max(longest_s, Duration(entry.setdefault("drainTimeout", f"{wait_s:g}s")).seconds)
         if self.recovery_s is not None:
             expect.append({"check": RECOVERED, "atMost": f"{self.recovery_s:g}s"})
         chosen = {
@@ -148,7 +162,7 @@ class Trial:
             spec["settle"] = f"{settle_s:g}s"
             spec.setdefault("endWhenRecovered", True)
         if control_s is not None:
-            planned_s = get_length_s(self.timeline) + self.wait_s + (self.recovery_s or 0) + OBSERVATION_S
+            planned_s = get_length_s(self.timeline) + self.wait_s + longest_s + OBSERVATION_S
             spec["timeout"] = f"{math.ceil(1.5 * control_s + planned_s + TIMEOUT_SLACK_S)}s"
         return document
 
@@ -209,6 +223,8 @@ class TrialBuilder:
         self.notes: list[str] = []
         """A sentence for each kind of expectation that is left out."""
         self.own_recovery_s: float | None = None
+        self.control: Observation | None = None
+        """The run without faults, once it has passed."""
         self.checks_responses = False
         """Whether a response with a 2xx status that the Locust file rejects is a failure."""
         self._own_bounds = frozenset((entry["check"], _get_part(entry)) for entry in spec.get("expect") or ())
@@ -244,8 +260,28 @@ class TrialBuilder:
     def build_control(self, title: str, seed: int) -> Trial:
         """Returns the trial without faults."""
         own = [entry for entry in self._own if not _needs_faults(entry)]
-        defaults = [*self._bound_restarts(0), *([HEALTHY_ERROR_RATE] if self._is_service else [])]
+        defaults = self._bound_restarts(0)
+        if self._is_service:
+            defaults += [HEALTHY_ERROR_RATE, self._expect_work()]
         return Trial(title, [], _merge(own, defaults), seed, own_bounds=self._own_bounds, users=self.users)
+
+    def _expect_work(self, experiment: Experiment | None = None) -> Document:
+        """Returns `workResumes` for the steady links of workers, and for those that the experiment disturbs.
+
+        A workload that is called may rightly stop calling another one, once its cache is warm. But a fault
+        on that link keeps the cache from filling, so there the calls must resume.
+        """
+        links = self.control.steady_links if self.control else ()
+        called = {link.callee for link in links}
+        if self._subject.front:
+            called.add(self._subject.front.name)
+        watched = [
+            link
+            for link in links
+            if link.caller not in called
+            or (experiment and experiment.target in (link.callee, Link(link.caller, link.callee).name))
+        ]
+        return {"check": WORK_RESUMES.name, "baseline": msgspec.to_builtins(watched[:MAX_BASELINE_LINKS])}
 
     def _bound_restarts(self, allowed: int | None) -> list[Document]:
         """Returns the bound on restarts, unless any number is allowed or no load could watch them."""
@@ -264,7 +300,9 @@ class TrialBuilder:
         if self.checks_responses:
             defaults.append({"check": NO_WRONG_RESPONSES.name})
         if self._is_service:
-            defaults.append({"check": NO_FALSE_REJECTIONS.name})
+            defaults += [{"check": NO_FALSE_REJECTIONS.name}, self._expect_work(experiment)]
+            if not (self.control and self.control.withheld_logs):
+                defaults.append({"check": ERRORS_STOP.name})
         check, limit = "errorRate", OUTAGE
         if experiment.shape.symptom == "slowness":
             check, limit = "latencyMs", str(round(SLOW_SHARE_OF_TIMEOUT * self._timeout.ms))
@@ -374,7 +412,7 @@ def _find_bounded_faults(entry: Document) -> dict[str, int]:
 def _needs_faults(entry: Document) -> bool:
     """Returns whether an expectation cannot be decided in a run without faults."""
     periods = {entry.get("during"), entry.get("relativeTo")}
-    return bool(periods & {"fault", "after"}) or entry["check"] in (RECOVERED, "failover", "unavailability")
+    return bool(periods & {"fault", "after"}) or entry["check"] in _CHECKS_OF_FAULTS
 
 
 def _merge(own: Sequence[Document], defaults: Sequence[Document]) -> list[Document]:
@@ -383,4 +421,7 @@ def _merge(own: Sequence[Document], defaults: Sequence[Document]) -> list[Docume
     kept = [
         entry for entry in defaults if (entry["check"], entry.get("during"), _get_part(entry)) not in replaced
     ]
+    # The user's `workResumes` changes the wait, and still needs the baseline.
+    work = next((entry for entry in defaults if entry["check"] == WORK_RESUMES.name), {})
+    own = [work | entry if entry["check"] == WORK_RESUMES.name else entry for entry in own]
     return [*own, *kept][: MAX_EXPECTATIONS - 1]

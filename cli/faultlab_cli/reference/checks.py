@@ -18,6 +18,7 @@ from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
+    AFTERMATH_CHECKS,
     AUDIT,
     NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
@@ -27,6 +28,7 @@ from faultlab_operator.judge.steady.catalog import (
     RESTARTS,
     SERVICE_CHECK_NAMES,
     STEADY_CHECKS,
+    WORK_RESUMES,
 )
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check
@@ -108,7 +110,12 @@ class CheckReference:
         """A phrase for the systems that the check can judge, such as `services`, if it is a general check."""
         if self.check.name == ALWAYS_CHECKED:
             return "any"
-        if self.check.name in (READY_ENDPOINTS, NO_WRONG_RESPONSES.name, NO_FALSE_REJECTIONS.name):
+        if self.check.name in (
+            READY_ENDPOINTS,
+            NO_WRONG_RESPONSES.name,
+            NO_FALSE_REJECTIONS.name,
+            *AFTERMATH_CHECKS,
+        ):
             return "services"
         if self.check.name == AUDIT.name:
             return "services with a Locust file"
@@ -238,6 +245,8 @@ def _list_fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
         return ("atMost",), ("during", "relativeTo")
     if name == NO_LEAKS.name:
         return (), ("of", "tolerance", "drainTimeout")
+    if name in AFTERMATH_CHECKS:
+        return (), ("drainTimeout", "baseline") if name == WORK_RESUMES.name else ("drainTimeout",)
     if name in POD_CHECKS:
         return (POD_CHECKS[name].by.healthy_bound,), ("during",)
     if name in FIGURES or name in STEADY_CHECKS:

@@ -32,6 +32,7 @@ from faultlab_operator.judge.own_client.contents import StoreContents
 from faultlab_operator.judge.own_client.ending import ClientNotes, read_client_notes
 from faultlab_operator.judge.own_client.workloads import analyze_contents
 from faultlab_operator.judge.windows import to_history_ns
+from faultlab_operator.runs.diagnostics import ContainerLog, WithheldLogs, read_containers, read_logs
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import is_long
 from faultlab_operator.runs.record import (
@@ -64,6 +65,9 @@ class RecordedRun:
     """
     events: list[RunEvent]
     resource_usage: UsageRecord = field(default_factory=UsageRecord)
+    logs: Sequence[ContainerLog] = ()
+    withheld_logs: Sequence[WithheldLogs] = ()
+    """Both are read only for `workResumes` and `errorsStop`. A verdict must not quote the logs."""
 
     @cached_property
     def rival_leaders(self) -> tuple[str, ...]:
@@ -182,14 +186,16 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     record = _note_truncation(_mask_stored_secrets(record), get_history_bytes(directory), len(events))
     path, events = directory / HISTORY_FILE, _drop_teardown_events(events)
     usage = read_usage_record(directory)
+    logs = read_logs(directory).containers if record.aftermath else ()
+    withheld = read_containers(directory).withheld_logs if record.aftermath else ()
     try:
         if is_long(path):
             stored = _store_history(path, long_history)
-            return RecordedRun(record, stored, stored.operations, events, resource_usage=usage)
+            return RecordedRun(record, stored, stored.operations, events, usage, logs, withheld)
         history = list(read_events(path)) if path.exists() else []
     except HistoryError as error:
         raise RecordError(str(error)) from error
-    return RecordedRun(record, history, pair_operations(history), events, resource_usage=usage)
+    return RecordedRun(record, history, pair_operations(history), events, usage, logs, withheld)
 
 
 def _mask_stored_secrets(record: RunRecord) -> RunRecord:

@@ -22,6 +22,7 @@ from faultlab.contract.wording import add_missing_weight
 from faultlab.masking import Masker
 from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.pod_problems import Crash, UnreadyContainer
+from faultlab_operator.runs.aftermath import Aftermath
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.early_end import EarlyEnd, infer_early_end
 from faultlab_operator.runs.errors import RecordError
@@ -183,6 +184,8 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """The abort or the refused fault that ended the timeline, if there was one."""
     pull_s: float = 0.0
     """The time spent on pulling images that did not count against the timeout."""
+    aftermath: Aftermath | None = None
+    """None unless the scenario expects `workResumes` or `errorsStop`, and the run got as far as settling."""
 
     @cached_property
     def scenario_spec(self) -> RecordedSpec:
@@ -306,6 +309,8 @@ def write_record(directory: Path, record: RunRecord) -> None:
         del fields["links"]
     if not record.links_unmeasured:
         del fields["linksUnmeasured"]
+    if record.aftermath is None:
+        del fields["aftermath"]
     replace_file(directory / RUN_FILE, msgspec.json.format(msgspec.json.encode(fields), indent=2))
 
 

@@ -24,6 +24,14 @@ class Tolerance(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True)
     threads: int | None = None
 
 
+class LinkRate(msgspec.Struct, frozen=True, rename="camel"):
+    """A link that `workResumes` watches, with its usual rate."""
+
+    caller: str
+    callee: str
+    messages_per_second: float
+
+
 class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """One entry of `spec.expect`. It has either a `check` or an `anomaly`."""
 
@@ -41,6 +49,7 @@ class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
     drain_timeout: str | None = None
     ignore_keep_alive_races: bool | None = None
     ad_hoc: bool | None = None
+    baseline: tuple[LinkRate, ...] | None = None
 
     @property
     def part(self) -> str | None:

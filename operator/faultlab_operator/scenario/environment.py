@@ -190,7 +190,7 @@ class Observation:
     looks_recovered: bool = False
     """Whether a scenario with `endWhenRecovered` has seen its service healthy for long enough."""
     draining: bool = False
-    """Whether `noLeaks` waits for a container's resource usage to return to its level."""
+    """Whether `noLeaks`, `workResumes` or `errorsStop` waits for damage to pass, up to its `drainTimeout`."""
     awaits_head_start: bool = False
     """Whether the load must wait, because the pods' traffic is still being measured without it."""
     awaits_hooks: bool = False

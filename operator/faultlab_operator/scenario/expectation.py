@@ -10,6 +10,7 @@ from faultlab_operator.faults import FAULT_CHECKS
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import DEFAULT_DRAIN_TIMEOUT, NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
+    AFTERMATH_CHECKS,
     CHANGE,
     CHECK_BY_ANOMALY,
     CHECKS_WITH_ANOMALY,
@@ -18,10 +19,12 @@ from faultlab_operator.judge.steady.catalog import (
     RECOVERED,
     RESTARTS,
     STEADY_CHECKS,
+    WORK_RESUMES,
 )
 from faultlab_operator.resources.base import Model, OneOf, Rule, pattern_field
 from faultlab_operator.resources.duration import ADVICE, Duration, get_cel_pattern
 from faultlab_operator.resources.quantity import Size
+from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measure
@@ -52,6 +55,7 @@ _SYSTEM_MEASURES: Final = sorted(
 )
 """The names of the measures that systems provide."""
 _BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_DURATION_CHECKS, *_SYSTEM_MEASURES))
+MAX_BASELINE_LINKS: Final = 32
 _NUMBER: Final = r"^[0-9]{1,6}([.][0-9]{1,6})?$"
 _FIGURES: Final = [name for name in {**FIGURES, **STEADY_CHECKS} if name != RECOVERED]
 _BOUNDED_FAULT_CHECKS: Final = {name: check for name, check in FAULT_CHECKS.items() if check.by.example_bound}
@@ -98,6 +102,16 @@ class Tolerance(Model):
     )
     threads: int | None = Field(
         default=None, ge=0, le=1_000_000, description="By default 10, plus 1 for each user of the load."
+    )
+
+
+class BaselineLink(Model):
+    """For workResumes: a link that must work again."""
+
+    caller: str = Field(min_length=1, max_length=253, description="The workload that opens the connections.")
+    callee: str = Field(min_length=1, max_length=253, description="The workload that accepts them.")
+    messages_per_second: float = Field(
+        ge=0, description="The link's usual rate under this load. A request and its response are two."
     )
 
 
@@ -153,8 +167,13 @@ class Expectation(Model):
     drain_timeout: Duration | None = Field(
         default=None,
         description="For noLeaks: the load goes on for up to this long after the last heal while a container "
-        f"is above its tolerance. By default {DEFAULT_DRAIN_TIMEOUT}. It counts towards the scenario's "
-        "`timeout`.",
+        f"is above its tolerance. By default {DEFAULT_DRAIN_TIMEOUT}. For workResumes and errorsStop: while "
+        f"they would fail. By default {DEFAULT_WAIT_S}s. It counts towards the scenario's `timeout`.",
+    )
+    baseline: Annotated[list[BaselineLink], Field(max_length=MAX_BASELINE_LINKS)] | None = Field(
+        default=None,
+        description="For workResumes: the links that must work again. By default, all that worked steadily "
+        "before the first fault. `faultlab find` fills this in from its run without faults.",
     )
     prevented_by: Annotated[str, Field(min_length=1, max_length=256)] | None = Field(
         default=None,
@@ -272,9 +291,15 @@ class Expectation(Model):
         ),
         Rule(
             "!(has(self.tolerance) || has(self.drainTimeout)) || "
+            f"(!has(self.tolerance) && has(self.check) && self.check in {list(AFTERMATH_CHECKS)}) || "
             f"(has(self.check) && self.check == '{NO_LEAKS.name}') || "
             f"(has(self.anomaly) && self.anomaly == '{NO_LEAKS.anomaly}')",
-            f"tolerance and drainTimeout belong to check: {NO_LEAKS.name}: leave them out here",
+            f"tolerance and drainTimeout belong to check: {NO_LEAKS.name}, and drainTimeout also to "
+            "workResumes and errorsStop: leave them out here",
+        ),
+        Rule(
+            f"!has(self.baseline) || (has(self.check) && self.check == '{WORK_RESUMES.name}')",
+            f"baseline belongs to check: {WORK_RESUMES.name}: leave it out here",
         ),
     )
 

@@ -122,10 +122,10 @@ class KubernetesEnvironment:
             run.diagnostics.observe(run.collector.systems, faults.values())
         if scenario.status.phase == "WarmUp":
             run.note_standbys()
-        unready = run.find_unready(
-            read_progress(scenario.status), (fault.record for fault in faults.values())
-        )
-        run.usage.observe(read_progress(scenario.status), faults.values())
+        progress = read_progress(scenario.status)
+        records = [fault.record for fault in faults.values()]
+        unready = run.find_unready(progress, records)
+        run.usage.observe(progress, faults.values())
         looks_healthy = run.recovery_monitor.observe(scenario.spec, scenario.status.phase, load.status)
         self.observed = Observation(
             systems=await self._observe_systems(),
@@ -140,19 +140,17 @@ class KubernetesEnvironment:
             left_out=frozenset(run.left_out),
             awaits_members=self._observe_members(load, list(faults.values())),
             starting=any(container.state == "starting" for container in unready),
-            starved_start_s=measure_starved_start_s(
-                run.cpu.to_records(), (fault.record for fault in faults.values())
-            ),
+            starved_start_s=measure_starved_start_s(run.cpu.to_records(), records),
             last_requests=run.last_periods.count(
-                scenario.spec, read_progress(scenario.status), load.status, self._services.clock.now()
+                scenario.spec, progress, load.status, self._services.clock.now()
             ),
             looks_recovered=looks_healthy and load.is_request_load and not unready,
-            draining=run.awaits_drain(),
+            draining=run.awaits_aftermath(progress, records, unready) or run.awaits_drain(),
             awaits_head_start=run.traffic.needs_head_start,
             awaits_hooks=any(hook.blocks_load for hook in run.hooks),
             awaits_background_traffic=scenario.status.phase == "Check"
             and not run.has_judging_begun
-            and run.awaits_background_traffic([fault.record for fault in faults.values()]),
+            and run.awaits_background_traffic(records),
             background_traffic_wait_s=run.traffic.waited_s,
             history_collected=run.history_collected,
             history_refused=run.history_refused,

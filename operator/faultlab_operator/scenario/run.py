@@ -20,6 +20,7 @@ from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.pod_problems import (
     READY_TIMEOUT,
     UnreadyContainer,
+    describe_instability,
     find_crashes,
     find_newly_unready,
     find_ready_pods,
@@ -52,6 +53,7 @@ from faultlab_operator.runs.record import (
 )
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.runs.scenario_spec import read_spec
+from faultlab_operator.scenario.collection.aftermath import AftermathWatcher
 from faultlab_operator.scenario.collection.cpu_sampler import CpuSampler, is_sibling
 from faultlab_operator.scenario.collection.endpoints import EndpointsSampler
 from faultlab_operator.scenario.collection.event_collector import EventCollector
@@ -148,6 +150,9 @@ class OngoingRun:
         self._spec = scenario.spec.wire()
         usage_agents = agents if scenario.spec.keeps_resource_usage else None
         self.usage = UsageSampler(usage_agents, read_spec(self._spec), directory, self._list_workload_pods)
+        self._aftermath = AftermathWatcher(
+            read_spec(self._spec).expect, self.traffic.traces, self.diagnostics.read_unmasked_logs
+        )
         self.secrets = secrets
         """See `refresh_secrets`."""
         self.masker = RunMasker(secrets)
@@ -404,6 +409,16 @@ class OngoingRun:
             self._report("watching whether the containers release memory, file descriptors and threads")
         return waits
 
+    def awaits_aftermath(
+        self, progress: Progress, faults: Iterable[FaultRecord], unready: Iterable[UnreadyContainer]
+    ) -> bool:
+        """Returns whether `workResumes` or `errorsStop` needs the run to settle for longer."""
+        is_unstable = any(container.state != "standby" for container in unready)
+        if healed := progress.started_at("Settle"):
+            now = self._services.clock.now()
+            is_unstable |= any(describe_instability(pod, healed, now) for pod in self._list_external_pods())
+        return self._aftermath.observe(progress, faults, self.load_started_at, is_unstable=is_unstable)
+
     def _report(self, message: str) -> None:
         """Records a progress message of the judge as an event of the run."""
         self.recorder.add("scenario", "Progress", message, format_time(self._services.clock.now()))
@@ -447,6 +462,7 @@ class OngoingRun:
             ),
             unready=self.find_unready(progress, faults),
             not_serving=self.not_serving,
+            aftermath=self._aftermath.record,
             endpoints=self.endpoints.to_record() or self._earlier_endpoints,
             restarts=self._restarts.to_record() or self._earlier_restarts,
             corrupted=find_corrupted_pods(faults),
@@ -468,6 +484,7 @@ class OngoingRun:
             await hook.close(is_over=is_over)
         self.cpu.close()
         self.usage.close()
+        self._aftermath.close()
         if not is_over:
             with contextlib.suppress(OSError):
                 self.usage.save()
@@ -501,6 +518,7 @@ class OngoingRun:
             self._earlier_traffic, self._earlier_links = record.traffic, record.links
             self._earlier_endpoints, self._earlier_restarts = record.endpoints, record.restarts
             self.not_serving = record.not_serving
+            self._aftermath.record = record.aftermath
             self.missed, self._shaped = record.missed, record.load_shaped
             for hook in self.hooks:
                 hook.restore(record)

@@ -1611,6 +1611,8 @@ spec:
                       - noLeaks
                       - noWrongResponses
                       - noFalseRejections
+                      - workResumes
+                      - errorsStop
                       - audit
                       - electionSafety
                       - logMatching
@@ -1791,8 +1793,38 @@ spec:
                       - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                         rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
                       description: 'For noLeaks: the load goes on for up to this long after the last heal
-                        while a container is above its tolerance. By default 30s. It counts towards the
-                        scenario''s `timeout`.'
+                        while a container is above its tolerance. By default 30s. For workResumes and
+                        errorsStop: while they would fail. By default 65s. It counts towards the scenario''s
+                        `timeout`.'
+                    baseline:
+                      items:
+                        description: 'For workResumes: a link that must work again.'
+                        properties:
+                          caller:
+                            description: The workload that opens the connections.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          callee:
+                            description: The workload that accepts them.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          messagesPerSecond:
+                            description: The link's usual rate under this load. A request and its response
+                              are two.
+                            minimum: 0
+                            type: number
+                        required:
+                        - caller
+                        - callee
+                        - messagesPerSecond
+                        type: object
+                      maxItems: 32
+                      type: array
+                      description: 'For workResumes: the links that must work again. By default, all that
+                        worked steadily before the first fault. `faultlab find` fills this in from its
+                        run without faults.'
                     preventedBy:
                       maxLength: 256
                       minLength: 1
@@ -1906,9 +1938,13 @@ spec:
                   - message: 'ignoreKeepAliveRaces belongs to check: errorRate: leave it out here'
                     rule: '!has(self.ignoreKeepAliveRaces) || (has(self.check) ? self.check in [''errorRate'']
                       : has(self.anomaly) && self.anomaly in [''errorRateTooHigh''])'
-                  - message: 'tolerance and drainTimeout belong to check: noLeaks: leave them out here'
-                    rule: '!(has(self.tolerance) || has(self.drainTimeout)) || (has(self.check) && self.check
-                      == ''noLeaks'') || (has(self.anomaly) && self.anomaly == ''resourceLeak'')'
+                  - message: 'tolerance and drainTimeout belong to check: noLeaks, and drainTimeout also
+                      to workResumes and errorsStop: leave them out here'
+                    rule: '!(has(self.tolerance) || has(self.drainTimeout)) || (!has(self.tolerance) &&
+                      has(self.check) && self.check in [''workResumes'', ''errorsStop'']) || (has(self.check)
+                      && self.check == ''noLeaks'') || (has(self.anomaly) && self.anomaly == ''resourceLeak'')'
+                  - message: 'baseline belongs to check: workResumes: leave it out here'
+                    rule: '!has(self.baseline) || (has(self.check) && self.check == ''workResumes'')'
                 maxItems: 16
                 minItems: 1
                 type: array
@@ -2200,6 +2236,8 @@ spec:
                         - noLeaks
                         - noWrongResponses
                         - noFalseRejections
+                        - workResumes
+                        - errorsStop
                         - audit
                         - electionSafety
                         - logMatching

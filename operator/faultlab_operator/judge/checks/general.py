@@ -29,8 +29,10 @@ from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
+from faultlab_operator.judge.steady.aftermath import check_aftermath
 from faultlab_operator.judge.steady.audits import select_worst_audit
 from faultlab_operator.judge.steady.catalog import (
+    AFTERMATH_CHECKS,
     AUDIT,
     NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
@@ -161,6 +163,11 @@ def _check_for_fault(check: Check[Comparison], entry: ExpectEntry, findings: Che
 def _check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Decides `noLeaks`: whether the containers' resource usage returned to its earlier level."""
     return check_leaks(entry, findings.measured.run, findings.starvation)
+
+
+def _check_aftermath(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Decides `workResumes` or `errorsStop`: whether the faults left damage that no request shows."""
+    return check_aftermath(entry, findings.measured.run)
 
 
 def _check_responses(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -423,6 +430,7 @@ _DECLARED: Final = (
     NO_LEAKS.with_decider(ExpectationRule(_check_leaks)),
     NO_WRONG_RESPONSES.with_decider(ExpectationRule(_check_responses)),
     NO_FALSE_REJECTIONS.with_decider(ExpectationRule(_check_rejections)),
+    *(check.with_decider(ExpectationRule(_check_aftermath)) for check in AFTERMATH_CHECKS.values()),
     AUDIT.with_decider(ExpectationRule(lambda _, findings: select_worst_audit(findings.audits), safety=True)),
 )
 CHECKS: Final[Mapping[str, Check[ExpectationRule]]] = {check.name: check for check in _DECLARED}

@@ -5,10 +5,13 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.diagnosis.messages import Severity
-from faultlab_operator.judge.diagnosis.records import LogRecord
+from faultlab_operator.judge.diagnosis.records import LogRecord, read_records
+from faultlab_operator.runs.aftermath import Aftermath
 from faultlab_operator.runs.diagnostics import ContainerLog
 from faultlab_operator.runs.lead import LoggedError, Timing
 
@@ -18,6 +21,15 @@ MIN_RISE: Final = 3
 MIN_VARIANTS: Final = 10
 """A word that takes this many values in otherwise equal messages is a parameter, such as a user's name."""
 MAX_TEMPLATE_WORDS: Final = 20
+MAX_BASELINE_NS: Final = 15 * NS_PER_S
+"""How much of the load's time before the first fault shows which errors are routine."""
+PAUSE_SHARE: Final = 0.7
+"""An error has stopped once it pauses for this share of that time.
+
+A periodic error that did not occur in that time has longer pauses, so it never counts as lasting.
+"""
+LASTING_PAUSES: Final = 3
+"""An error is lasting if it has gone on for this many times the length of such a pause."""
 
 
 class ErrorTimeline(NamedTuple):
@@ -83,6 +95,33 @@ def find_new_errors(
         ranked.append(((was_harmless, is_expected, -rise, first.time_ns), error))
     ranked.sort(key=lambda candidate: candidate[0])
     return [error for _, error in ranked[:MAX_ERRORS]]
+
+
+def count_lasting_errors(logs: Sequence[ContainerLog], aftermath: Aftermath) -> dict[str, int]:
+    """Returns the workloads that still log an error which they did not log before the first fault.
+
+    The number is how often each has logged such errors in the last seconds.
+    """
+    onset_ns = aftermath.onset_ns or aftermath.load_ns
+    baseline = Window(max(aftermath.load_ns, onset_ns - MAX_BASELINE_NS), onset_ns)
+    recent_ns = max(aftermath.healed_ns, aftermath.end_ns - LASTING_PAUSES * PAUSE_SHARE * baseline.length_ns)
+    counts: Counter[str] = Counter()
+    records: list[LogRecord] = []
+    for log in logs:
+        # Parsing is slow, and the operator asks every second.
+        lines = [line for line in log.lines if not onset_ns <= line.time_ns < recent_ns]
+        records += [record._replace(log=log) for record in read_records(replace(log, lines=tuple(lines)))]
+    records.sort(key=lambda record: record.time_ns)
+    for occurrences in _group_errors(record for record in records if record.time_ns <= aftermath.end_ns):
+        first = occurrences[0]
+        if first.time_ns < onset_ns or first.message.severity < Severity.ERROR:
+            continue
+        cuts = _list_cuts(first.log)  # A flood loses its middle, which is no pause.
+        times_ns = [round(recent_ns), *(record.time_ns for record in occurrences), aftermath.end_ns]
+        pause_ns = max(_measure_uncut_ns(Window(*gap), cuts) for gap in pairwise(times_ns))
+        if pause_ns < PAUSE_SHARE * _measure_uncut_ns(baseline, cuts):
+            counts[_get_workload(first)] += len(occurrences)
+    return counts
 
 
 def find_last_error(records: Sequence[LogRecord], *, was_serving: bool) -> LoggedError | None:

@@ -125,6 +125,26 @@ NO_FALSE_REJECTIONS: Final = Check(
     violated="a valid request was rejected",
     by=None,
 )
+WORK_RESUMES: Final = Check(
+    name="workResumes",
+    question="Did every link and pod that worked before the faults work again, also behind the front door?",
+    details="A link that worked steadily must reach a fifth of its rate of messages again, and a pod must "
+    "get ready and stop restarting. The run waits for that up to `drainTimeout`. `baseline` names the links "
+    "and their rates, which otherwise come from the last 6 s before the first fault.",
+    held="work resumed",
+    violated="work did not resume",
+    by=None,
+)
+ERRORS_STOP: Final = Check(
+    name="errorsStop",
+    question="Did every workload stop logging the errors that began with the faults?",
+    details="Warnings, and errors that it also logged before the first fault, do not count. The run waits up "
+    "to `drainTimeout` for the others to pause. Without any logs the result is unknown.",
+    held="errors stopped",
+    violated="a workload kept logging a new error",
+    by=None,
+)
+AFTERMATH_CHECKS: Final = {check.name: check for check in (WORK_RESUMES, ERRORS_STOP)}
 CHECKS_WITH_ANOMALY: Final[tuple[Check[Any], ...]] = tuple(
     check for check in (*STEADY_CHECKS.values(), *FAULT_CHECKS.values()) if check.anomaly
 )
@@ -158,6 +178,7 @@ SERVICE_CHECK_NAMES: Final = (
     *STEADY_CHECKS,
     *POD_CHECKS,
     *FAULT_CHECKS,
+    *AFTERMATH_CHECKS,
     NO_LEAKS.name,
     NO_WRONG_RESPONSES.name,
     NO_FALSE_REJECTIONS.name,

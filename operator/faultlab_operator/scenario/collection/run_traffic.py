@@ -49,6 +49,7 @@ class RunTraffic:
         """The group of each pod that was ever part of the run, by name. A terminating pod may still serve."""
         self._store_members: set[str] = set()
         self._sampler = TrafficSampler(agents, self._iter_grouped_pods, self._list_dashboard_pods)
+        self.traces = self._sampler.traces
         self._ranked: list[Key] = []
         self._started_s: float | None = None
         self._waits_since_s: float | None = None

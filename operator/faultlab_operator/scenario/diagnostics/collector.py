@@ -1,13 +1,14 @@
 """Follows a run's pods in the background, and stores their logs and terminations when the run ends.
 
-Diagnostics only explain a verdict. So no error in here reaches the run, and every wait has a deadline.
+Except for `errorsStop`, diagnostics only explain a verdict. So no error in here reaches the run, and every
+wait has a deadline.
 """
 
 import asyncio
 import logging
 import time
 from collections import defaultdict
-from collections.abc import Collection, Coroutine, Mapping
+from collections.abc import Callable, Collection, Coroutine, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -118,6 +119,10 @@ class DiagnosticsCollector:
     def list_pods(self) -> list[Object]:
         """Returns every pod that the run's systems have had so far."""
         return [pod.manifest for pod in self._pods.values()]
+
+    def read_unmasked_logs(self) -> list[ContainerLog]:
+        """Returns the logs so far, which must not be stored or shown. Another thread may call this."""
+        return [_build_log(reader, str) for reader in list(self._readers.values())]
 
     async def collect_responses(self, masker: RunMasker) -> None:
         """Fetches the error responses of a finished load, if that is permitted. `finish` stores them."""
@@ -298,14 +303,16 @@ class DiagnosticsCollector:
             elif problem := reader.problem or (None if can_mask else "unavailable"):
                 self._withheld[problem].add(pod.name)
             elif reader.raw.blocks or reader.raw.cut_after:
-                lines, is_cut = mask_lines(reader.raw, mask), reader.raw.cut_after or not reader.is_complete
-                workload = find_workload(pod.manifest).name
-                logs.append(
-                    ContainerLog(
-                        pod.name, reader.container, reader.instance, lines, is_cut, workload, pod.uid
-                    )
-                )
+                logs.append(_build_log(reader, mask))
         terminations = [record for record in self._terminations.build_records() if record.pod_uid in pods]
         save_containers(self._directory, terminations, self._withheld)
         save_responses(self._directory, self._responses, mask)
         save_logs(self._directory, logs)
+
+
+def _build_log(reader: LogReader, mask: Callable[[str], str]) -> ContainerLog:
+    """Returns what the reader has read so far, with `mask` applied to each line."""
+    pod, lines = reader.pod, mask_lines(reader.raw, mask)
+    is_cut = reader.raw.cut_after or not reader.is_complete
+    workload = find_workload(pod.manifest).name
+    return ContainerLog(pod.name, reader.container, reader.instance, lines, is_cut, workload, pod.uid)

@@ -7,8 +7,10 @@ from faultlab_operator.judge.check_registry import ANOMALIES, SYSTEM_MEASURES
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.steady.catalog import (
+    AFTERMATH_CHECKS,
     AUDIT,
     CHANGE,
+    ERRORS_STOP,
     NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
     PERIODS,
@@ -95,6 +97,8 @@ def _find_entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool
     periods = set(entry.periods)
     if name in (NO_WRONG_RESPONSES.name, NO_FALSE_REJECTIONS.name) and not of_requests:
         return f"{name} is about the responses of a service, and this is a store"
+    if name in AFTERMATH_CHECKS and not of_requests:
+        return f"{name} is about the workloads of a service, and this is a store"
     if name == READY_ENDPOINTS and not of_requests:
         return f"{name} is about the Service of a system that speaks http or tcp, and this is a store"
     if name not in SERVICE_CHECK_NAMES:
@@ -108,7 +112,7 @@ def _find_entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool
         return ""
     if entry.endpoint and not of_requests:
         return "only a service has endpoints, and this load is a store's: leave it out"
-    if not has_faults and (name == RECOVERED or "fault" in periods):
+    if not has_faults and (name in (RECOVERED, ERRORS_STOP.name) or "fault" in periods):
         return "this scenario has no fault: write a timeline, or bound the whole run with during: before"
     if _is_percentage(name, entry) and (of_requests or periods.intersection(PERIODS)):
         return f'{name} is a share between 0 and 1: write "0.05" for 5%'

@@ -292,6 +292,8 @@ def test_a_reproducer_lacks_the_other_default_bounds_that_its_run_broke(tmp_path
     assert [entry["check"] for entry in lab.read_reproducer()["expect"]] == [
         "audit",
         "noFalseRejections",
+        "workResumes",
+        "errorsStop",
         "recovered",
     ]
 
@@ -435,21 +437,6 @@ def test_the_pause_of_an_only_member_needs_few_operations_because_all_clients_wa
         if "minimumOperationsPerFault" in run["spec"]
     ]
     assert lowered == ["pause"]
-
-
-def test_a_worker_that_falls_silent_is_restarted_and_its_fault_is_not_survived(tmp_path):
-    working = replace(PASS, traffic=[Traffic("bank", "cache", 6379, 999), *SHOP_TRAFFIC])
-    dead = set()
-
-    def behave(spec):
-        if has_fault(spec, "reset", "bank"):
-            dead.add("bank")
-        return PASS if dead else working
-
-    lab = Lab(tmp_path, behave, lambda names: dead.difference_update(names) or "")
-    lab.search(make_shop(), 55)
-    assert (lab.labels, dead) == (["control", "reset", "health", "health", "health"], set())
-    assert lab.get_outcome("reset", "bank → cache") == "inconclusive"
 
 
 def test_pods_are_replaced_only_with_the_namespaces_consent(tmp_path):

@@ -603,6 +603,14 @@
       load: {system: {kind: ExistingSystem, name: shop}}
       expect: [{check: restarts, atMost: "0", tolerance: {threads: 1}}]
   says: [tolerance and drainTimeout belong to]
+- name: a baseline on another check
+  resource:
+    kind: Scenario
+    metadata: {name: bad}
+    spec:
+      load: {system: {kind: ExistingSystem, name: shop}}
+      expect: [{check: errorsStop, baseline: []}]
+  says: [baseline belongs to]
 - name: a recovery without a bound
   resource:
     kind: Scenario

@@ -1,0 +1,71 @@
+"""What `find` expects behind a service's front door."""
+
+from dataclasses import replace
+
+import pytest
+
+from faultlab_cli.find.observations import Traffic
+from faultlab_operator.runs.scenario_spec import LinkRate
+from faultlab_operator.scenario.resource import ScenarioSpec
+
+from tests.unit.cli.find.fakes import PASS, SHOP_TRAFFIC, Lab, fail, get_bounds, has_fault, make_shop
+
+WORKING = replace(
+    PASS,
+    traffic=[Traffic("bank", "cache", 6379, 999), *SHOP_TRAFFIC],
+    steady_links=[LinkRate("bank", "cache", 30), LinkRate("web", "database", 20)],
+)
+
+
+def list_watched(spec):
+    (entry,) = get_bounds(spec, "workResumes")
+    return [link["caller"] for link in entry["baseline"]]
+
+
+def test_a_stalled_worker_is_found_and_restarted_and_its_reproducer_carries_the_baseline(tmp_path):
+    dead = set()
+
+    def behave(spec):
+        if has_fault(spec, "reset", "bank"):
+            dead.add("bank")
+        return fail("workResumes") if dead and "bank" in list_watched(spec) else WORKING
+
+    lab = Lab(tmp_path, behave, lambda names: dead.difference_update(names) or "")
+    (finding,) = lab.search(make_shop(), 400).findings
+    assert (finding.check, dead) == ("workResumes", set())
+    assert list_watched(lab.scenarios[lab.labels.index("health")]["spec"]) == ["bank"]
+    assert list_watched(lab.read_reproducer()) == ["bank"]
+    ScenarioSpec.model_validate(lab.read_reproducer())
+
+
+def test_a_service_that_may_have_a_cache_must_resume_only_the_calls_that_the_fault_stopped(tmp_path):
+    lab = Lab(tmp_path, lambda _: WORKING)
+    lab.search(make_shop(is_created_per_run=True), 400)
+    specs = [scenario["spec"] for scenario in lab.scenarios if has_fault(scenario["spec"], "reset")]
+    watched = {spec["title"].rpartition(" of ")[2] for spec in specs if "web" in list_watched(spec)}
+    assert (len(specs), watched) == (3, {"web → database"})
+
+
+def test_the_users_wait_keeps_the_baseline_and_extends_the_timeout(tmp_path):
+    lab = Lab(tmp_path, lambda _: WORKING)
+    lab.search(make_shop(expect=[{"check": "workResumes", "drainTimeout": "10m"}]), 100)
+    spec = lab.scenarios[1]["spec"]
+    assert get_bounds(spec, "workResumes")[0]["drainTimeout"] == "10m"
+    assert "bank" in list_watched(spec)
+    assert int(spec["timeout"].removesuffix("s")) > 600
+
+
+@pytest.mark.parametrize("withheld", [None, "noConsent"])
+def test_without_logs_errors_are_not_checked_and_the_gap_is_named(tmp_path, withheld):
+    lab = Lab(tmp_path, lambda _: replace(WORKING, withheld_logs=withheld))
+    notes = lab.search(make_shop(), 100).notes
+    assert bool(get_bounds(lab.scenarios[1]["spec"], "errorsStop")) == (not withheld)
+    assert any("Without logs" in note for note in notes) == bool(withheld)
+
+
+@pytest.mark.parametrize(
+    ("checks", "word"), [(["audit"], "durable"), (["audit", "workResumes"], "Reconnect")]
+)
+def test_an_audit_that_fails_for_a_stalled_worker_gets_its_remedy(tmp_path, checks, word):
+    lab = Lab(tmp_path, lambda spec: fail(*checks) if spec["timeline"] else WORKING)
+    assert word in lab.search(make_shop(is_created_per_run=True), 100).findings[0].remedy
