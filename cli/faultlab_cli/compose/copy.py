@@ -175,11 +175,25 @@ class Copy:
         with self._explain_failure():
             recheck_candidates(self._startup, self._candidates)
 
-    def explain_server_errors(self, front: str, errors: Mapping[str, int]) -> list[str]:
-        """Returns sentences on the requests to SERVICE:PORT that got a 5xx, given their statuses by name."""
+    def start_afresh(self, front: str, limit_s: float) -> None:
+        """Replaces the running copy by one with empty volumes, and returns once SERVICE:PORT answers.
+
+        Raises CliError, also if the services are not ready after `limit_s`.
+        """
+        self._startup = self._startup.start_afresh(self.setup, limit_s)
+        name = self._find_service(front)
+        choose_front(self._startup, {name: self._candidates[name]})
+
+    def _find_service(self, front: str) -> str:
+        """Returns the name of the service behind the SERVICE:PORT that `start` has yielded."""
         (name,) = (
             name for name in self._candidates if front.startswith(f"{to_label(name)}{PUBLISHED_SUFFIX}:")
         )
+        return name
+
+    def explain_server_errors(self, front: str, errors: Mapping[str, int]) -> list[str]:
+        """Returns sentences on the requests to SERVICE:PORT that got a 5xx, given their statuses by name."""
+        name = self._find_service(front)
         return advice.explain_server_errors(self._startup.pods, name, errors, has_setup=bool(self.setup))
 
     @contextmanager

@@ -65,6 +65,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
                     setup=copy.public_options.setup,
                     explain_server_errors=partial(copy.explain_server_errors, service),
                     check_services=copy.check_candidates,
+                    start_afresh=partial(copy.start_afresh, service),
                 ).execute()
         finally:
             # `--continue` accepts only a folder that is empty or has results, and may have chosen another.

@@ -1,23 +1,27 @@
 """Starts a copy's services in the order of `depends_on`. As in Compose, a later restart waits for nothing."""
 
 import json
+import math
 import time
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from typing import Final
 
 from rich.console import Console
 
 from faultlab.contract.labels import LOAD
-from faultlab_cli.cluster.kube import Document
+from faultlab_cli.cluster.kube import ApiError, Document
 from faultlab_cli.compose.failures import Circumstances, Failure, FailureDetector, StartError
 from faultlab_cli.compose.names import to_label
 from faultlab_cli.compose.pods import Pods, get_container_status
-from faultlab_cli.compose.setup import SetupStep, run_step
+from faultlab_cli.compose.setup import STEP_TIMEOUT_S, SetupStep, run_step
 from faultlab_cli.compose.stores import identify_server
 from faultlab_cli.compose.symptoms import TAIL_LINES
 from faultlab_cli.compose.translation import SERVICE_LABEL, list_published_ports, may_exit
 from faultlab_cli.compose.volumes import build_manifest
+from faultlab_cli.errors import CliError
 from faultlab_cli.runs.secrets import COPY_SECRET
+from faultlab_kube.wire import delete_options
 from faultlab_operator.common.readiness import is_pod_ready
 
 START_TIMEOUT_S: Final = 600
@@ -64,6 +68,9 @@ class Startup:
         """Each container's detector, by the pod's uid and the container's name."""
         self._unmanaged: set[str] = set()
         """The services that may turn out to be one-off, and whose pods have no Deployment yet."""
+        self._long_running: Collection[str] = ()
+        """The services that an earlier start has shown not to be one-off."""
+        self._deadline = math.inf
 
     def run(self) -> None:
         """Returns when the setup has run, and every service is ready or has ended successfully."""
@@ -81,10 +88,38 @@ class Startup:
         for name in sorted(self._unmanaged - self.ended):
             self._adopt(name)
 
+    def start_afresh(self, setup: Sequence[SetupStep], limit_s: float) -> "Startup":
+        """Deletes the workloads and their volumes, and returns the Startup that has created them again."""
+        successor = Startup(self.pods, setup, Console(quiet=True))
+        successor._long_running = self.translation.workloads.keys() - self.ended
+        successor._deadline = time.monotonic() + limit_s
+        for manifest in self.translation.workloads.values():
+            self.kube.delete(self._build_path(manifest))
+        for pod in self.kube.list_objects(self.pods.path, params={"labelSelector": SERVICE_LABEL}):
+            with suppress(ApiError):  # Its data goes anyway, so it needs no time to shut down.
+                path = f"{self.pods.path}/{pod['metadata']['name']}"
+                self.kube.request("DELETE", path, json=delete_options(grace_seconds=1))
+        claims = list(map(self._build_path, self.translation.volumes.claims.values()))
+        for path in claims:
+            self.kube.delete(path)
+        deadline = min(successor._deadline, time.monotonic() + START_TIMEOUT_S)
+        while self.kube.list_objects(self.pods.path, params={"labelSelector": SERVICE_LABEL}) or any(
+            map(self.kube.find, claims)
+        ):
+            if time.monotonic() > deadline:
+                raise CliError("its pods and volumes were not removed in time")
+            time.sleep(POLL_INTERVAL_S)
+        successor.run()
+        return successor
+
+    def _build_path(self, manifest: Document) -> str:
+        resource = self.kube.find_manifest_resource(manifest)
+        return resource.build_path(self.namespace, manifest["metadata"]["name"])
+
     def _await_services(self) -> None:
         """Starts each service once its dependencies allow it, and returns when all have settled."""
         workloads = self.translation.workloads
-        deadline = time.monotonic() + START_TIMEOUT_S
+        deadline = min(self._deadline, time.monotonic() + START_TIMEOUT_S)
         progress = set[str]()
         report_at = time.monotonic() + PATIENCE_S
         while waiting := [name for name in workloads if not self._is_settled(name)]:
@@ -111,7 +146,9 @@ class Startup:
         while self._setup:
             step = self._setup[0]
             self._print(f"Setting up {self.pods.quote([str(step)]).strip()}")
-            exit_code, lines = run_step(self.pods, step)
+            exit_code, lines = run_step(
+                self.pods, step, min(STEP_TIMEOUT_S, self._deadline - time.monotonic())
+            )
             if exit_code != 0:
                 ending = f", with exit code {exit_code}" if exit_code else ""
                 return StartError(self.pods, step.service, f"failed its setup{ending}", lines[-TAIL_LINES:])
@@ -137,7 +174,8 @@ class Startup:
         """Starts a service. One that may end gets only a pod, because a Deployment would run it again."""
         workload = self.translation.workloads[name]
         service = self.translation.project.services[name]
-        if workload["spec"].get("replicas") != 1 or list_published_ports(service) or not may_exit(service):
+        may_end = may_exit(service) and name not in self._long_running
+        if workload["spec"].get("replicas") != 1 or list_published_ports(service) or not may_end:
             self.kube.apply(workload, self.namespace)
             return
         spec = workload["spec"]["template"]["spec"] | {"restartPolicy": "OnFailure"}

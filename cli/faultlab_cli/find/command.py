@@ -108,6 +108,8 @@ class FindCommand:
     """Returns sentences on the requests of the trial that got a 5xx, given their statuses by name."""
     check_services: Callable[[], None] = lambda: None
     """Called before the first fault. Raises CliError if the search would be pointless."""
+    start_afresh: Callable[[float], None] | None = None
+    """Replaces the copy by a new one in the same namespace, within so many seconds. Raises CliError."""
 
     def execute(self) -> int:
         """Prints the plan and searches. Returns the exit code, and raises CliError for invalid input."""
@@ -357,6 +359,7 @@ class FindCommand:
                     chooses_users=self._chooses_users(subject),
                     reduce_load=reduce_load,
                     check_services=self.check_services,
+                    start_afresh=self.start_afresh,
                 ).run()
             except KeyboardInterrupt as interrupt:
                 results.stop(str(interrupt) or "it was interrupted")

@@ -1,7 +1,7 @@
 """Turns a failed run into a finding: tells it from earlier ones, shrinks its Scenario, and repeats it."""
 
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Final
 
 from faultlab.sim.shrink import shrink_list
 from faultlab_cli.find.experiments import Experiment
@@ -9,25 +9,17 @@ from faultlab_cli.find.explanations import explain
 from faultlab_cli.find.observations import Observation, Violation
 from faultlab_cli.find.repairs import Repairs
 from faultlab_cli.find.results import PAIR, ExperimentResult, Finding, Results
-from faultlab_cli.find.session import Session
+from faultlab_cli.find.session import Run, Session
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.timelines import contains_faults
+from faultlab_cli.find.timelines import contains_faults, have_same_faults
 from faultlab_cli.find.trials import Trial
-from faultlab_operator.judge.steady.catalog import RECOVERED
+from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, RECOVERED
 
 CONFIRMATIONS: Final = 3
-"""How many valid runs a reproducer gets, counting the one that made it a finding."""
+"""How many valid runs a reproducer's faults get, counting those that made it a finding."""
 MAX_CONFIRMATION_ATTEMPTS: Final = 4
 MAX_SHRINK_ATTEMPTS: Final = 60
-
-
-class Run(NamedTuple):
-    """One run of an experiment: what was done, and what it showed."""
-
-    experiment: Experiment
-    result: ExperimentResult
-    trial: Trial
-    observation: Observation
+_STALL: Final = "stall"
 
 
 @dataclass
@@ -43,6 +35,8 @@ class _Known:
     """All violations that the finding shows."""
     source: Run | None = None
     """The run that made it a finding. None once it has been refined, or if an earlier call found it."""
+    first_failure: Observation | None = None
+    """What the reproducer's first failed run showed. None if an earlier call found it."""
 
 
 class Findings:
@@ -76,155 +70,165 @@ class Findings:
                 return known.finding
         return None
 
-    def find_known(self, experiment: Experiment, trial: Trial, violation: Violation) -> Finding | None:
+    def _find_known(self, failure: Run, violation: Violation) -> Finding | None:
         """Returns the earlier finding in which the same check failed for the same cause.
 
         Each of the user's bounds counts by itself, even if two have the same check.
         """
+        symptom = _classify(violation, failure.observation)
         for known in self._known:
             is_reported = any(
                 _is_same_bound(found, violation)
-                if trial.is_own(violation)
-                else _classify(found) == _classify(violation)
+                if failure.trial.is_own(violation)
+                else _classify(found, known.first_failure) == symptom
                 for found in known.reported
             )
-            if is_reported and _has_same_cause(experiment, known.experiment, violation.check):
+            if is_reported and _has_same_cause(failure.experiment, known.experiment, violation, symptom):
                 return known.finding
         return None
 
     def is_explained(self, failure: Run) -> bool:
-        """Returns whether the run failed, and earlier findings have all violations that would be reported."""
-        violations = _select_reported(failure)
-        known = [self.find_known(failure.experiment, failure.trial, violation) for violation in violations]
-        return bool(known) and all(known)
+        """Returns whether a failed run would neither add a finding nor give one a better reproducer."""
+        is_known = all(self._find_known(failure, violation) for violation in _select_reported(failure))
+        return is_known and not any(_can_improve(failure, known) for known in self._known)
 
-    def follow_up(self, failure: Run) -> None:
-        """Marks the experiment as failed, and makes a finding of each violation that no finding has yet."""
-        experiment, result, trial, observation = failure
-        result.outcome, result.run, result.reason, result.suspicion = (
-            "failed",
-            observation.folder.name,
-            "",
-            None,
-        )
-        result.shortened = trial.short_periods is not None
-        for violation in _select_reported(failure):
-            finding = self.find_known(experiment, trial, violation) or self.report(failure, violation)
-            result.finding = result.finding or finding.number
+    def add(self, failure: Run) -> Finding:
+        """Makes a finding of each violation that no finding has yet. Returns that of the worst violation."""
+        for known in self._known:
+            if not failure.trial.short_periods and _can_improve(failure, known):
+                self._begin(known, failure)
+        findings = [
+            self._find_known(failure, violation) or self.report(failure, violation)
+            for violation in _select_reported(failure)
+        ]
+        return findings[0]
 
     def report(self, failure: Run, violation: Violation) -> Finding:
-        """Adds a finding, and writes its Scenario. `refine_next` shrinks and repeats it later."""
-        experiment, _, trial, observation = failure
-        rule, remedy = explain(experiment, trial, observation, violation)
+        """Adds a finding, and writes its Scenario. `refine` shrinks and repeats it later."""
         number = len(self._results.findings) + 1
         finding = Finding(
             number=number,
-            title=trial.title,
+            title="",
             check=violation.check,
-            message=violation.message,
+            message="",
             checks=[],
-            faults=len(trial.timeline),
+            faults=0,
             scenario=f"found-{number}.yaml",
             run="",
             found_after_s=self._session.get_elapsed_s(),
-            minimal=len(trial.timeline) <= 1,
-            rule=rule,
-            remedy=remedy,
         )
-        if experiment.killed and not self._subject.is_created_per_run:
+        if failure.experiment.killed and not (self._subject.is_created_per_run or self._subject.is_copy):
             self._results.notes.append(
                 f"Before you repeat finding {number}, delete the pods that it kills. The kubelet delays "
                 "each further restart of a container, which would count against the recovery."
             )
-        known = _Known(finding, trial, experiment, violation, source=failure)
+        known = _Known(finding, failure.trial, failure.experiment, violation)
         self._results.findings.append(finding)
         self._known.append(known)
-        self._adopt(known, trial.keep_only(violation, observation.violations), observation)
+        self._begin(known, failure)
         return finding
 
-    def lengthen(self, failure: Run) -> None:
-        """Makes a failed run with full periods the reproducer of the findings that its shortened run made."""
-        trial, observation = failure.trial, failure.observation
-        for known in self._known:
-            is_short = known.experiment is failure.experiment and known.trial.short_periods
-            if is_short and _find_again(known.violation, observation):
-                known.source = failure
-                self._adopt(known, trial.keep_only(known.violation, observation.violations), observation)
+    def _begin(self, known: _Known, failure: Run) -> None:
+        """Makes a failed run the finding's source, and its trial the reproducer."""
+        experiment, trial, observation = failure
+        finding = known.finding
+        known.source = failure
+        known.experiment = experiment
+        finding.rule, finding.remedy = explain(experiment, trial, observation, known.violation)
+        finding.minimal = len(trial.timeline) <= 1
+        finding.confirmed_after_s = None
+        self._adopt(known, failure._replace(trial=trial.keep_only(known.violation, observation.violations)))
 
-    def refine_next(self) -> bool:
-        """Shrinks and repeats the reproducer of one new finding. Returns whether there was one."""
+    def count_runs(self) -> None:
+        """Brings up to date how often the faults of each of this call's reproducers have run, and failed.
+
+        Short runs count too. An Inconclusive run counts only if it has decided the finding's check.
+        """
         for known in self._known:
-            if known.source is not None:
-                source, known.source = known.source, None
+            if known.first_failure is None:
+                continue
+            failures = [True]
+            for run in self._session.history:
+                observation = run.observation
+                is_same = run.experiment is known.experiment and have_same_faults(
+                    run.trial.timeline, known.trial.timeline
+                )
+                is_open = any(check.check == known.violation.check for check in observation.open_checks)
+                is_valid = observation.violations or (run.has_passed and not is_open)
+                if is_same and is_valid and observation is not known.first_failure:
+                    failures.append(_find_again(known.violation, observation) is not None)
+            known.finding.failed = sum(failures)
+            known.finding.runs = len(failures)
+
+    def refine(self) -> None:
+        """Shrinks and repeats the reproducer of each new finding, as far as the budget allows."""
+        for known in self._known:  # The list may grow meanwhile.
+            if source := known.source:
                 try:
-                    self._refine(known)
+                    self._shrink(known)
+                    self._repeat(known)
                 finally:
-                    self.follow_up(source)  # Shrinking may have lost a broken bound of the user's.
-                return True
-        return False
+                    known.source = None
+                    self.add(source)  # Shrinking may have lost a broken bound of the user's.
 
-    def _refine(self, known: _Known) -> None:
-        """Shrinks and repeats a finding's reproducer, as far as the budget allows."""
-        finding, experiment, violation = known.finding, known.experiment, known.violation
-        number, trial = finding.number, self._shrink(known, experiment, known.trial)
-        self._session.save()
+    def _repeat(self, known: _Known) -> None:
+        """Runs a finding's reproducer until its faults have had enough valid runs."""
+        finding = known.finding
         for _ in range(MAX_CONFIRMATION_ATTEMPTS):
-            if finding.runs == CONFIRMATIONS:
+            self.count_runs()
+            if finding.runs >= CONFIRMATIONS:
                 break
-            self._repairs.restore()
-            if not self._session.can_repeat(experiment, trial):
+            purpose = f"Repeat finding {finding.number}"
+            run = self._repairs.repeat(known.experiment, known.trial, f"confirm-{finding.number}", purpose)
+            if run is None:
                 break
-            repeated = self._session.run(trial, f"confirm-{number}", experiment, f"Repeat finding {number}")
-            has_failed = _find_again(violation, repeated) is not None
-            _add_violations(known, trial, repeated)
-            finding.failed += has_failed
-            finding.runs += has_failed or repeated.verdict != "Inconclusive"
+            _add_violations(known, run.observation)
         finding.confirmed_after_s = self._session.get_elapsed_s()
         self._session.save()
 
-    def _shrink(self, known: _Known, experiment: Experiment, trial: Trial) -> Trial:
-        """Returns the trial without the faults that its failure does not need."""
-        finding, smallest = known.finding, trial
+    def _shrink(self, known: _Known) -> None:
+        """Drops from a finding's reproducer the faults that its failure does not need."""
+        finding = known.finding
+        trial = known.trial
         is_decided = True
         passed: set[tuple[int, ...]] = set()
 
         def fails(kept: list[int]) -> bool:
-            nonlocal smallest, is_decided
+            nonlocal is_decided
             # The control has passed, and a preparation alone is no fault.
-            if tuple(kept) in passed or set(kept) <= experiment.preparations:
+            if tuple(kept) in passed or set(kept) <= known.experiment.preparations:
                 return False
             smaller = trial.select_faults(kept)
-            self._repairs.restore()
-            if not self._session.can_repeat(experiment, smaller):
-                is_decided = False
-                return False
             purpose = f"Shrink finding {finding.number}: {smaller.title}"
-            observation = self._session.run(smaller, f"shrink-{finding.number}", experiment, purpose)
-            if _find_again(known.violation, observation):
-                smallest = smaller
-                self._adopt(known, smaller, observation)
+            run = self._repairs.repeat(known.experiment, smaller, f"shrink-{finding.number}", purpose)
+            if run and _find_again(known.violation, run.observation):
+                self._adopt(known, run)
                 return True
             passed.add(tuple(kept))
-            is_decided = is_decided and observation.verdict != "Inconclusive"
+            if run is None or run.observation.verdict == "Inconclusive":
+                is_decided = False
             return False
 
         shrink_list(list(range(len(trial.timeline))), fails, MAX_SHRINK_ATTEMPTS)
         has_attempts_left = len(passed) + len(trial.timeline) < MAX_SHRINK_ATTEMPTS
-        finding.minimal = len(smallest.timeline) <= 1 or (is_decided and has_attempts_left)
-        return smallest
+        finding.minimal = len(known.trial.timeline) <= 1 or (is_decided and has_attempts_left)
 
-    def _adopt(self, known: _Known, trial: Trial, observation: Observation) -> None:
+    def _adopt(self, known: _Known, failure: Run) -> None:
         """Makes a failed trial the finding's reproducer, and writes its file."""
+        _, trial, observation = failure
         finding = known.finding
         violation = _find_again(known.violation, observation) or known.violation
-        known.trial, known.reported = trial, [violation]
-        finding.title, finding.message, finding.faults = trial.title, violation.message, len(trial.timeline)
-        finding.run, finding.lead, finding.exception = (
-            observation.folder.name,
-            observation.lead,
-            observation.exception,
-        )
-        _add_violations(known, trial, observation)
+        known.trial = trial
+        known.reported = [violation]
+        known.first_failure = observation
+        finding.title = trial.title
+        finding.message = violation.message
+        finding.faults = len(trial.timeline)
+        finding.run = observation.folder.name
+        finding.lead = observation.lead
+        finding.exception = observation.exception
+        _add_violations(known, observation)
+        self.count_runs()
         scenario = trial.write_into(
             self._subject.source.written, f"found-{finding.number}", self._session.control_s
         )
@@ -237,21 +241,18 @@ def _select_reported(failure: Run) -> list[Violation]:
     return [*violations[:1], *filter(failure.trial.is_own, violations[1:])]
 
 
-def _classify(violation: Violation) -> str:
-    """Returns the violated check. An endpoint that waits for a dependency breaks either of two."""
+def _classify(violation: Violation, observation: Observation | None) -> str:
+    """Returns the symptom that a run's violation shows. One symptom can break several checks.
+
+    An endpoint that waits for a dependency is slow or fails. A stalled worker falls silent, logs errors, or
+    leaves accepted work unfinished.
+    """
+    checks = {found.check for found in observation.violations} if observation else set()
+    if violation.check in AFTERMATH_CHECKS or (violation.is_unsettled and checks & AFTERMATH_CHECKS.keys()):
+        return _STALL
+    if violation.is_unsettled:
+        return "unsettled"
     return "errorRate" if violation.check == "latencyMs" else violation.check
-
-
-def would_explain(earlier: Run, failure: Run) -> bool:
-    """Returns whether a finding made of the earlier failure would cover all that this one reports."""
-    if not (earlier.observation.violations and failure.observation.violations):
-        return False
-    for violation in filter(failure.trial.is_own, failure.observation.violations):
-        if not any(_is_same_bound(violation, found) for found in earlier.observation.violations):
-            return False
-    check = _classify(failure.observation.violations[0])
-    is_same_check = check == _classify(earlier.observation.violations[0])
-    return is_same_check and _has_same_cause(failure.experiment, earlier.experiment, check)
 
 
 def _get_cause(experiment: Experiment, check: str) -> str:
@@ -264,16 +265,39 @@ def _get_cause(experiment: Experiment, check: str) -> str:
     return experiment.component or (experiment.title if experiment.shape is PAIR else experiment.shape.name)
 
 
-def _has_same_cause(experiment: Experiment, earlier: Experiment, check: str) -> bool:
-    """Returns whether the earlier experiment's failure of the check explains this one's.
+def _has_same_cause(experiment: Experiment, earlier: Experiment, violation: Violation, symptom: str) -> bool:
+    """Returns whether the experiment's violation has the cause of the earlier experiment's failure."""
+    # Data that is lost when a workload is killed is lost by that workload, whatever else the faults do.
+    kills_the_same = any(name and name in earlier.killed for name in experiment.killed)
+    if kills_the_same and violation.is_proof and symptom != _STALL:
+        return True
+    if earlier.shape.is_severe and experiment.shape is not earlier.shape and symptom in (RECOVERED, _STALL):
+        return False
+    # Each caller of a component handles its failures by itself, so only the same link explains a link. But a
+    # stall shows in any worker that lost the component, and an outage takes it from all of them.
+    is_shared = symptom == _STALL and (experiment.shape.is_severe or not earlier.is_on_link)
+    if experiment.is_on_link and experiment.target != earlier.target and not is_shared:
+        return False
+    return _get_cause(experiment, violation.check) == _get_cause(earlier, violation.check)
 
-    Each caller of a component handles its failures by itself, so only the same link explains a link.
+
+def _can_improve(failure: Run, known: _Known) -> bool:
+    """Returns whether a run of the failed experiment with full periods would be a better reproducer.
+
+    It is better than a short run of its own, and a mild fault is better than an outage that it explains.
     """
-    if earlier.shape.is_severe and experiment.shape is not earlier.shape and check == RECOVERED:
+    experiment = failure.experiment
+    violation = _find_again(known.violation, failure.observation)
+    if violation is None:
         return False
-    if experiment.is_on_link and experiment.target != earlier.target:
+    if experiment is known.experiment:
+        return known.trial.short_periods is not None
+    if experiment.shape.is_severe or len(experiment.timeline) > 1 or not known.experiment.shape.is_severe:
         return False
-    return _get_cause(experiment, check) == _get_cause(earlier, check)
+    # A fault on a link can damage data in other ways than an outage, as by causing a retry.
+    is_comparable = not (violation.is_proof and experiment.is_on_link)
+    symptom = _classify(violation, failure.observation)
+    return is_comparable and _has_same_cause(known.experiment, experiment, violation, symptom)
 
 
 def _is_same_bound(first: Violation, second: Violation) -> bool:
@@ -282,16 +306,20 @@ def _is_same_bound(first: Violation, second: Violation) -> bool:
 
 def _find_again(violation: Violation, observation: Observation) -> Violation | None:
     """Returns the run's violation of the same check and part, in the same period if there is one."""
-    same = [found for found in observation.violations if found.check == violation.check]
+    same = [
+        found
+        for found in observation.violations
+        if (found.check, found.is_unsettled) == (violation.check, violation.is_unsettled)
+    ]
     same = [found for found in same if found.is_proof or found.part == violation.part]
     return max(same, key=lambda found: _is_same_bound(found, violation), default=None)
 
 
-def _add_violations(known: _Known, trial: Trial, observation: Observation) -> None:
+def _add_violations(known: _Known, observation: Observation) -> None:
     """Adds to a finding the checks of data and the user's bounds that a run of its reproducer failed."""
     for violation in observation.violations:
         is_new = not any(_is_same_bound(violation, found) for found in known.reported)
-        if is_new and (violation.is_proof or trial.is_own(violation)):
+        if is_new and (violation.is_proof or known.trial.is_own(violation)):
             known.reported.append(violation)
     known.finding.checks = list(dict.fromkeys(found.check for found in known.reported))
     known.finding.other_messages = [found.message for found in known.reported[1:]]

@@ -127,6 +127,8 @@ class Observation:
     """The workloads that got work on a port from which they sent no HTTP response."""
     undecided_checks: Sequence[str] = ()
     """The checks that were broken, but for which something else than the fault may be to blame."""
+    open_checks: Sequence[CheckRecord] = ()
+    """The checks that could not be measured, if nothing else made the run Inconclusive."""
     is_down: bool = False
     """Whether the system's pods never became ready, or most operations failed on a machine that kept up."""
     starts_failing: bool = False
@@ -206,6 +208,7 @@ def observe(
             for check in verdict.checks
             if check.result != "pass" and (check.evidence is not None or check.unsettled)
         ],
+        open_checks=_list_open_checks(verdict),
         is_down=_is_down(run, verdict),
         starts_failing=bool(verdict.service) and _is_failing(requests, timeline.start_ns, timeline.onset_ns),
         ends_failing=ends_failing,
@@ -262,6 +265,18 @@ def _list_violations(verdict: VerdictDocument) -> list[Violation]:
         )
         for check in sorted(counted, key=_rank_severity)
     ]
+
+
+def _list_open_checks(verdict: VerdictDocument) -> list[CheckRecord]:
+    """Returns `Observation.open_checks`. An unknown check that has evidence was broken, and is not open."""
+    unmet = [check for check in verdict.checks if check.result != "pass"]
+    if (
+        verdict.verdict != "Inconclusive"
+        or verdict.doubts
+        or any(check.evidence is not None for check in unmet)
+    ):
+        return []
+    return unmet
 
 
 def _rank_severity(check: CheckRecord) -> int:

@@ -22,12 +22,13 @@ from faultlab_cli.find.runner import RUNS_FOLDER
 from faultlab_cli.find.summary import (
     DOUBTS,
     LEGEND,
-    MARKS,
+    describe_caveats,
     describe_confirmation,
     describe_finding,
     describe_gaps,
     describe_totals,
     format_clock,
+    format_mark,
     list_grids,
 )
 from faultlab_cli.runs import junit
@@ -128,7 +129,7 @@ class Output:
         console.print(
             f"\nReport of the search: {self._folder / REPORT_FILE}", soft_wrap=True, highlight=False
         )
-        style = ("green", "red", "yellow")[results.exit_code]
+        style = ("yellow" if any(describe_caveats(results)) else "green", "red", "yellow")[results.exit_code]
         console.print(Text(describe_totals(results), f"bold {style}"), soft_wrap=True)
 
 
@@ -137,16 +138,15 @@ def _build_tables(experiments: Sequence[ExperimentResult]) -> Iterator[Table]:
     for grid in list_grids(experiments, MAX_GRID_COLUMNS):
         table = Table("", *grid.targets, box=None)
         for shape, row in grid.rows.items():
-            table.add_row(shape, *map(_format_mark, row))
+            table.add_row(shape, *map(_style_mark, row))
         yield table
 
 
-def _format_mark(result: ExperimentResult | None) -> Text:
+def _style_mark(result: ExperimentResult | None) -> Text:
     """Returns the mark for an experiment's outcome. It is empty if the shape does not apply to the target."""
     if result is None:
         return Text()
-    mark, style = MARKS[result.outcome], _OUTCOME_STYLES[result.outcome]
-    return Text(f"{mark} {result.finding}" if result.finding else mark, style)
+    return Text(format_mark(result), _OUTCOME_STYLES[result.outcome])
 
 
 def render_junit(results: Results) -> bytes:

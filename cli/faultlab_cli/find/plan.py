@@ -172,10 +172,17 @@ def describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str
                 f"Calls to {join_names(called)} come from an unknown caller, such as a gateway, so no fault "
                 "was aimed at those links."
             )
-        busy = {subject.front.name, *called}
-        for link in control.traffic:
-            busy |= {link.caller, link.callee}
-        if idle := [member.name for member in subject.members if member.name not in busy]:
+        if idle := list_idle_workloads(subject, control):
             yield f"The load causes no work in {', '.join(idle)}, so no fault was aimed there."
             if operations := join_names(subject.left_out_operations, limit=8):
                 yield f"These left-out operations might reach {join_names(idle)}: {operations}."
+
+
+def list_idle_workloads(subject: Subject, control: Observation) -> list[str]:
+    """Returns the names of a service's workloads that were measured to get no work."""
+    if control.traffic is None or not (subject.front and subject.is_service):
+        return []
+    busy = {subject.front.name, *control.called_by_unknown}
+    for link in control.traffic:
+        busy |= {link.caller, link.callee}
+    return [member.name for member in subject.members if member.name not in busy]

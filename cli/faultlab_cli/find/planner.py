@@ -43,15 +43,12 @@ FAILOVER_S: Final = 25
 """How long a store's leader is cut off or paused. Kafka and MongoDB need about 20 s to replace it."""
 
 
-class _Rank(NamedTuple):
-    """The reasons to try an experiment later, the weightiest first."""
+class _Priority(NamedTuple):
+    """Decides which experiment comes next: the one with the highest priority."""
 
-    lacks_fast_failure: bool
-    has_had_its_turn: bool
-    is_repeat: bool
-    is_needless_repeat: bool
-    uses_of_shape: int
-    can_wait: bool
+    is_first_on_target: bool
+    promise: float
+    """What its shape has found, divided by a number that grows with each use (the Sainte-Laguë method)."""
 
 
 class _Role(NamedTuple):
@@ -96,40 +93,31 @@ def list_experiments(
 
 
 def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
-    """Returns the experiments with every shape once before any twice, and otherwise in the given order.
+    """Returns the experiments by their priority, and otherwise in the given order.
 
-    Two rules take precedence. Every dependency gets a fault before any gets its third. And a link fails fast
-    before it falls silent or slows down, because a fast failure shows which endpoints need the link.
-    A dependency that is still untouched once the new shapes run out gets such a failure first.
-    Later rounds begin with a rollout and a kill, because the first round spends both on the front.
+    Each link and workload of a service first gets the first of its faults. For a link that is a fast failure,
+    which shows which endpoints need it. Then the shapes take turns, and those that have found the most get a
+    second turn before the others get their first. A store gets every shape once before any twice.
     """
-    remaining, ordered = list(experiments), []
-    untouched = {experiment.component for experiment in experiments if experiment.is_on_link}
-    unprobed = {experiment.target for experiment in experiments if experiment.shape.symptom == "errors"}
-    by_shape: Counter[Shape] = Counter()
-    by_component: Counter[str] = Counter()
+    first_by_target: dict[str, Experiment] = {}
+    for experiment in experiments:
+        first_by_target.setdefault(experiment.target, experiment)
+    uses: Counter[Shape] = Counter()
 
-    def rank(experiment: Experiment) -> _Rank:
-        is_too_early = experiment.shape.symptom in ("silence", "slowness") and experiment.target in unprobed
-        has_had_its_turn = bool(untouched) and by_component[experiment.component] >= 2
-        uses = by_shape[experiment.shape]
-        is_first_probe = experiment.component in untouched and experiment.shape.symptom == "errors"
-        is_second_probe = experiment.shape.symptom == "errors" and experiment.target not in unprobed
-        is_repeat = uses > 0 or (is_second_probe and bool(unprobed))
-        can_wait = is_repeat and experiment.shape not in (SHAPES["kill"], SHAPES["rollout"])
-        return _Rank(
-            is_too_early, has_had_its_turn, is_repeat, is_repeat and not is_first_probe, uses, can_wait
-        )
+    def prioritize(experiment: Experiment) -> _Priority:
+        is_in_service = bool(experiment.component)
+        if is_in_service and first_by_target[experiment.target] is experiment:
+            return _Priority(is_first_on_target=True, promise=0)
+        found = experiment.shape.found if is_in_service else 0
+        return _Priority(is_first_on_target=False, promise=(1 + found) / (1 + 2 * uses[experiment.shape]))
 
+    remaining = list(experiments)
+    ordered = []
     while remaining:
-        chosen = min(remaining, key=rank)
+        chosen = max(remaining, key=prioritize)
         remaining.remove(chosen)
         ordered.append(chosen)
-        by_shape[chosen.shape] += 1
-        by_component[chosen.component] += 1
-        untouched.discard(chosen.component)
-        if chosen.shape.symptom == "errors":
-            unprobed.discard(chosen.target)
+        uses[chosen.shape] += 1
     return ordered
 
 

@@ -1,13 +1,15 @@
 """Keeps a running subject healthy between the faults of a search."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
 from faultlab.text import join_names
+from faultlab_cli.errors import CliError
+from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.observations import Health, Observation
 from faultlab_cli.find.results import Results
-from faultlab_cli.find.session import Runner, Session, Stopped
+from faultlab_cli.find.session import OutOfTime, Run, Runner, Session, Stopped
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.trials import ShortPeriods, Trial, TrialBuilder
 
@@ -27,56 +29,98 @@ class Repairs:
     """Proves that the subject is healthy, and restarts what a fault has left broken."""
 
     def __init__(
-        self, subject: Subject, session: Session, runner: Runner, results: Results, builder: TrialBuilder
+        self,
+        subject: Subject,
+        session: Session,
+        runner: Runner,
+        results: Results,
+        builder: TrialBuilder,
+        start_afresh: Callable[[float], None] | None,
     ) -> None:
         self._subject = subject
         self._session = session
         self._runner = runner
         self._results = results
         self._builder = builder
+        # A fresh start would restart a protected service too.
+        self._start_afresh = None if subject.protected else start_afresh
+        self._reason = ""
+        """Why the latest health check did not pass."""
         self.data_loss: Observation | None = None
-        """The health check of the latest `restore` that proved lost or wrong data, if any."""
+        """The health check of the latest `is_damaged` that proved lost or wrong data, if any."""
 
     def doubt_health(self) -> None:
-        """Makes the next `restore` check a running subject, although its latest run has passed."""
+        """Makes the next `is_damaged` check a running subject, although its latest run has passed."""
         if self._session.health == "healthy" and not self._subject.is_created_per_run:
             self._session.health = "unknown"
 
-    def restore(self) -> bool:
-        """Proves by a run without faults that the subject is healthy, if the last run left that open.
+    def is_damaged(self) -> bool:
+        """Returns whether the subject is damaged. A run without faults decides that, if the last run did not.
 
-        Returns whether it had to be reset for that. Raises Damaged if it stays damaged, and Stopped if
-        its health stays unknown.
+        Raises Stopped if its health stays unknown.
         """
         self.data_loss = None
-        if self._session.health == "healthy":
-            return False
-        trial = self._builder.build_control("Check that the system is healthy", self._session.draw_seed())
-        health: Health = self._session.health
-        reason = "it had not recovered when the run ended"
-        # If nothing can be restarted, the only hope is that the damage has passed by itself.
-        if health == "unknown" or self._subject.missing_consent_to_replace or not self._choose_restarts():
-            health, reason = self._check_health(trial)
-        if health == "healthy":
-            self._session.health = health
-            return False
-        if health == "unknown":
-            self._results.stopped = f"it is unknown whether the system is healthy ({reason})"
-            raise Stopped(self._results.stopped)
-        restarted = self._choose_restarts()
-        obstacle = self._restart(restarted)
+        if self._session.health == "unknown":
+            self._check_health("Check that the system is healthy")
+            if self._session.health == "unknown":
+                raise Stopped(f"it is unknown whether the system is healthy ({self._reason})")
+        return self._session.health == "damaged"
+
+    def restore(self) -> None:
+        """Returns once the subject is known to be healthy, and repairs it if need be.
+
+        Raises Damaged if it stays damaged, Stopped if its health stays unknown, and for a copy OutOfTime.
+        """
+        can_repair = self._start_afresh or (
+            self._choose_restarts() and not self._subject.missing_consent_to_replace
+        )
+        if self._session.health == "damaged" and not can_repair:
+            self._session.health = "unknown"  # The only hope is that the damage has passed by itself.
+        if not self.is_damaged():
+            return
+        started_s = self._session.get_elapsed_s()
+        if self._start_afresh:
+            restarted = [member.name for member in self._subject.members]
+            obstacle = self._replace_copy(self._start_afresh)
+        else:
+            restarted = self._choose_restarts()
+            obstacle = self._restart(restarted)
         if not obstacle:
-            health, reason = self._check_after_restart(trial, restarted)
-        if health == "unknown":
-            self._results.stopped = f"it is unknown whether a restart has repaired the system ({reason})"
-            raise Damaged(self._results.stopped)
-        if health == "damaged":
-            remedy = obstacle or "a restart of its stateless Deployments did not help"
-            self._results.stopped = f"the system stays damaged ({reason}), and {remedy}"
-            raise Damaged(self._results.stopped)
-        self._session.record_repair()
-        self._results.add_note(_RESTART_NOTE)
-        return True
+            self._check_after_restart(restarted)
+        if self._session.health == "unknown":
+            raise Damaged(f"it is unknown whether a restart has repaired the system ({self._reason})")
+        if self._session.health == "damaged":
+            reason = self._reason or "it had not recovered when the run ended"
+            raise Damaged(f"the system stays damaged ({reason}), and {obstacle or 'a restart did not help'}")
+        self._session.record_repair(self._session.get_elapsed_s() - started_s)
+        if not self._subject.is_copy:  # A reproducer starts a copy of its own.
+            self._results.add_note(_RESTART_NOTE)
+
+    def repeat(self, experiment: Experiment, trial: Trial, label: str, purpose: str) -> Run | None:
+        """Restores the subject, and runs a trial of an experiment that has run before.
+
+        Returns None if it lacks the time, or if a copy has since written a file that forbids it.
+        """
+        if not self._session.fits(trial):
+            return None
+        self.restore()
+        is_refused = self._subject.is_copy and experiment.find_refusal(
+            self._session.data_rule, trial.timeline
+        )
+        if is_refused or not self._session.fits(trial):
+            return None
+        return self._session.apply(experiment, trial, label, purpose)
+
+    def _replace_copy(self, start_afresh: Callable[[float], None]) -> str:
+        """Starts the copy afresh. Returns why it could not, if so. Raises OutOfTime."""
+        self._session.show("Start the copy afresh, because the fault has left it damaged.")
+        try:
+            start_afresh(self._session.get_time_left_s())
+        except CliError as error:
+            if self._session.get_time_left_s() <= 0:
+                raise OutOfTime from error
+            return f"it could not be started afresh: {error}"
+        return ""
 
     def _restart(self, names: Sequence[str]) -> str:
         """Restarts each Deployment once all that it calls is ready. Returns why it could not, if so."""
@@ -94,16 +138,21 @@ class Repairs:
             if obstacle or not waiting:
                 return obstacle
 
-    def _check_after_restart(self, trial: Trial, restarted: Sequence[str]) -> tuple[Health, str]:
-        """Runs the trial without faults again, and returns the health after the restart, with its reason."""
-        health, reason = self._check_health(replace(trial, title="Check it again after a restart"))
+    def _check_after_restart(self, restarted: Sequence[str]) -> None:
+        """Finds out whether the restart of these workloads has helped."""
+        self._check_health("Check it again after a restart")
         members = [member for member in self._subject.members if member.name in restarted]
         # Without a readiness probe, a pod counts as ready while it starts. Only a run shows when it serves.
-        if health == "damaged" and any(member.ready_after_s is None for member in members):
-            return self._check_health(replace(trial, title="Check it again, in case it was still starting"))
-        return health, reason
+        if self._session.health == "damaged" and any(member.ready_after_s is None for member in members):
+            self._check_health("Check it again, in case it was still starting")
 
-    def _check_health(self, trial: Trial) -> tuple[Health, str]:
+    def _check_health(self, title: str) -> None:
+        """Measures the subject's health, and records it in the session."""
+        trial = self._builder.build_control(title, self._session.draw_seed())
+        self._session.health, reason = self._measure_health(trial)
+        self._reason = "" if self._session.health == "healthy" else reason
+
+    def _measure_health(self, trial: Trial) -> tuple[Health, str]:
         """Runs the trial without faults until it shows the subject's health. Returns that, and its reason.
 
         Inconclusive runs prove damage only if two in a row saw a part of the system not work.

@@ -39,7 +39,7 @@ def render_report(results: Results) -> str:
         grids=grids,
         combined=[result for result in results.experiments if result.is_combined and result.run],
         notes=[*summary.describe_gaps(results), *results.notes],
-        marks=summary.MARKS,
+        format_mark=summary.format_mark,
         legend=summary.LEGEND,
         tones=_TONES,
         link_to_run=lambda run: quote(f"{RUNS_FOLDER}/{run}/{REPORT_FILE}"),

@@ -16,7 +16,9 @@ WRITTEN: Final = Shape("timeline")
 Outcome = Literal["survived", "failed", "inconclusive", "notTried"]
 State = Literal["unfinished", "stopped", "finished"]
 """A search is `unfinished` while it runs, and remains so if it is killed."""
-Doubt = Literal["unfinished", "stopped", "suspicion", "nothingTested", "mostlyInconclusive", "incomplete"]
+Doubt = Literal[
+    "unfinished", "stopped", "suspicion", "nothingTested", "mostlyInconclusive", "untestedLink", "incomplete"
+]
 
 
 class ExperimentResult(msgspec.Struct, rename="camel"):
@@ -30,6 +32,8 @@ class ExperimentResult(msgspec.Struct, rename="camel"):
     """Why it was Inconclusive, or was not tried although there was time."""
     doubts: list[str] = []
     """The names of the doubts of an Inconclusive run."""
+    open_checks: list[str] = []
+    """The checks that `find` added, and that got too few requests in a run whose other checks held."""
     finding: int | None = None
     """The number of the finding that it failed with."""
     run: str | None = None
@@ -127,6 +131,8 @@ class Results(msgspec.Struct, rename="camel"):
     """Whether every permitted single fault has to be tried."""
     workloads: list[str] = []
     """The workload under load comes first."""
+    idle_workloads: list[str] = []
+    """The workloads that got no work from the load, and so no fault."""
     links: list[Link] = []
     advice: list[str] = []
     """The weaknesses that the manifests show. They are no findings."""
@@ -154,6 +160,15 @@ class Results(msgspec.Struct, rename="camel"):
         """Whether every permitted single fault was tried."""
         return all(result.outcome != "notTried" for result in self.singles)
 
+    def measure_inconclusive_links(self) -> dict[str, float]:
+        """Returns the share of the faults that stayed Inconclusive, for each link where that is most."""
+        shares = {}
+        for link in self.links:
+            share = _measure_inconclusive([result for result in self.singles if result.target == link.name])
+            if share > 0.5:
+                shares[link.name] = share
+        return shares
+
     @property
     def doubt(self) -> Doubt | None:
         """Why the lack of a finding would prove too little; None if it would not."""
@@ -164,8 +179,10 @@ class Results(msgspec.Struct, rename="camel"):
         if not any(result.outcome == "survived" for result in self.experiments):
             return "nothingTested"
         # Many pairs of a few survivors must not make up for the single faults.
-        if _are_mostly_inconclusive(self.singles) or _are_mostly_inconclusive(self.experiments):
+        if max(map(_measure_inconclusive, (self.singles, self.experiments))) > 0.5:
             return "mostlyInconclusive"
+        if 1 in self.measure_inconclusive_links().values():
+            return "untestedLink"
         return "incomplete" if self.requires_complete and not self.is_complete else None
 
     @property
@@ -176,7 +193,7 @@ class Results(msgspec.Struct, rename="camel"):
         return 0 if self.doubt is None else 2
 
 
-def _are_mostly_inconclusive(experiments: Sequence[ExperimentResult]) -> bool:
-    """Returns whether more than half of the suitable faults that were tried stayed Inconclusive."""
-    outcomes = [result.outcome for result in experiments if result.suitable and result.outcome != "notTried"]
-    return 2 * outcomes.count("inconclusive") > len(outcomes)
+def _measure_inconclusive(results: Sequence[ExperimentResult]) -> float:
+    """Returns the share of the suitable faults that stayed Inconclusive, among those that were tried."""
+    outcomes = [result.outcome for result in results if result.suitable and result.outcome != "notTried"]
+    return outcomes.count("inconclusive") / max(1, len(outcomes))

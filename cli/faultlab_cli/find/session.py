@@ -5,7 +5,7 @@ import random
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
 
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
@@ -61,11 +61,23 @@ class Stopped(Exception):
 
 
 class OutOfTime(Exception):
-    """A run was abandoned, because it would have outlasted the budget."""
+    """A run or a copy's repair was abandoned, because it would have outlasted the budget."""
 
-    def __init__(self, experiment: Experiment | None) -> None:
-        super().__init__()
-        self.experiment = experiment
+
+class Run(NamedTuple):
+    """One run of an experiment: what was done, and what it showed."""
+
+    experiment: Experiment
+    trial: Trial
+    observation: Observation
+
+    @property
+    def has_passed(self) -> bool:
+        """Whether all checks held, apart from those that `find` added and that got too few requests."""
+        open_checks = self.observation.open_checks
+        if open_checks and all(self.trial.may_stay_open(check.check, check.part) for check in open_checks):
+            return True
+        return self.observation.verdict == "Pass"
 
 
 class Session:
@@ -91,7 +103,12 @@ class Session:
         self._restarts = {} if subject.is_created_per_run else runner.count_recent_restarts()
         self.health: Health = "healthy"
         """What the latest run has shown of the subject's health."""
-        self._has_needed_restart = False
+        self._last_repair_s: float | None = None
+        """How long the latest repair took, if there was one."""
+        self.history: list[Run] = []
+        """Every finished run of an experiment."""
+        self._latest: Run | None = None
+        self.show = recorder.show
         self.last_target = ""
         """The workload whose pods the latest fault hit; empty if it hit a link."""
 
@@ -106,50 +123,66 @@ class Session:
         not_http = self.control.not_http if self.control else ()
         return self._subject.build_data_rule(not_http, allows_data_loss=self._allows_data_loss)
 
-    def run(
-        self, trial: Trial, label: str, experiment: Experiment | None = None, purpose: str = ""
-    ) -> Observation:
-        """Runs a trial. If it is an `experiment`'s, the subject must have been restored first.
+    @property
+    def last_screened(self) -> Experiment | None:
+        """The latest run's fault, if it passed a short run on a running system. Damage may still appear."""
+        run = self._latest
+        if run and run.has_passed and run.trial.short_periods and not self._subject.is_created_per_run:
+            return run.experiment
+        return None
 
-        Raises OutOfTime or Stopped.
-        """
-        if self._results.stopped:
-            raise Stopped(self._results.stopped)
-        if self._results.runs >= MAX_RUNS:
-            raise Stopped(f"a search has at most {MAX_RUNS} runs")
-        if experiment is not None:
-            assert self.health == "healthy"
-            # Every fault passes here, also when it is repeated or shrunk, and data may have appeared by then.
-            if refusal := experiment.find_refusal(self.data_rule, trial.timeline):
-                raise Stopped(f'"{trial.title}" was not run, because {refusal}')
-            backoff_s = self.get_backoff_s(experiment)
-            delay_s = 2 * BACKOFF_S[-1] if backoff_s is None else backoff_s
-            if experiment.shape.is_severe:  # The delay begins with the kill, and not with the heal.
-                delay_s = max(0, delay_s - int(get_length_s(trial.timeline[:1]) - START_S))
-            recovery_s = None if trial.recovery_s is None else trial.recovery_s + delay_s
-            trial = replace(trial, recovery_s=recovery_s, wait_s=trial.wait_s + delay_s)
-        name = f"find-{self._results.name}"
-        self._results.runs += 1
-        scenario = trial.write_into(self._subject.source.applied, name, self.control_s)
+    def run(self, trial: Trial, label: str, purpose: str = "") -> Observation:
+        """Runs a trial without faults. Raises Stopped, and for a copy's health check OutOfTime."""
+        is_limited = self._subject.is_copy and self.control is not None
+        limit_s = self._results.budget_s - self.get_elapsed_s() if is_limited else math.inf
+        return self._run(trial, label, purpose, limit_s)
+
+    def apply(self, experiment: Experiment, trial: Trial, label: str, purpose: str = "") -> Run:
+        """Runs an experiment's trial on a subject that has been restored. Raises OutOfTime or Stopped."""
+        assert self.health == "healthy"
+        # Every fault passes here, also when it is repeated or shrunk, and data may have appeared by then.
+        if refusal := experiment.find_refusal(self.data_rule, trial.timeline):
+            raise Stopped(f'"{trial.title}" was not run, because {refusal}')
+        backoff_s = self.get_backoff_s(experiment)
+        delay_s = 2 * BACKOFF_S[-1] if backoff_s is None else backoff_s
+        if experiment.shape.is_severe:  # The delay begins with the kill, and not with the heal.
+            delay_s = max(0, delay_s - int(get_length_s(trial.timeline[:1]) - START_S))
+        recovery_s = None if trial.recovery_s is None else trial.recovery_s + delay_s
+        patient = replace(trial, recovery_s=recovery_s, wait_s=trial.wait_s + delay_s)
         is_lasting = bool(trial.timeline) and not self._subject.is_created_per_run
-        if is_lasting and experiment is not None:
+        if is_lasting:
             self.health = "unknown"
             self.last_target = "" if experiment.is_on_link else experiment.component
-        observation = self._runner.run(scenario, label, self._get_time_left_s() if experiment else math.inf)
+        observation = self._run(patient, label, purpose, self.get_time_left_s())
+        if is_lasting:
+            earlier = self._restarts
+            self._restarts = self._runner.count_recent_restarts()
+            self.health = _assess_health(patient, observation)
+            restarted = [name for name, count in self._restarts.items() if count > earlier.get(name, 0)]
+            observation = self._omit_lost_container_files(observation, restarted)
+        self._latest = Run(experiment, trial, observation)
+        self.history.append(self._latest)
+        return self._latest
+
+    def _run(self, trial: Trial, label: str, purpose: str, limit_s: float) -> Observation:
+        """Runs any trial, and reports it. Raises OutOfTime after `limit_s`, or Stopped."""
+        if self._results.runs >= MAX_RUNS:
+            raise Stopped(f"a search has at most {MAX_RUNS} runs")
+        self._results.runs += 1
+        self._latest = None
+        scenario = trial.write_into(
+            self._subject.source.applied, f"find-{self._results.name}", self.control_s
+        )
+        observation = self._runner.run(scenario, label, limit_s)
         if self._subject.search:
             self._subject.search.expire()
         if observation is None:
-            self._recorder.show(f"Abandoned at the end of the budget: {purpose or trial.title}")
-            raise OutOfTime(experiment)
-        earlier_restarts = self._restarts
-        if is_lasting and experiment is not None:
-            self._restarts = self._runner.count_recent_restarts()
-            self.health = _assess_health(trial, observation)
+            self.show(f"Abandoned at the end of the budget: {purpose or trial.title}")
+            raise OutOfTime
         self._results.exception = self._results.exception or observation.exception
         self.save()
         self._recorder.show_run(purpose or trial.title, observation)
-        restarted = [name for name, count in self._restarts.items() if count > earlier_restarts.get(name, 0)]
-        return self._omit_lost_container_files(observation, restarted)
+        return observation
 
     def _omit_lost_container_files(self, observation: Observation, restarted: Collection[str]) -> Observation:
         """Returns the observation without its lost data, if a crash took files that Docker would keep."""
@@ -170,11 +203,11 @@ class Session:
         self._subject = subject
         self._started = self._clock()
 
-    def record_repair(self) -> None:
-        """Records that a restart has made the subject healthy again."""
+    def record_repair(self, seconds: float) -> None:
+        """Records that a repair of this length has made the subject healthy again."""
         self.health = "healthy"
         self._restarts = self._runner.count_recent_restarts()
-        self._has_needed_restart = True
+        self._last_repair_s = seconds
 
     def get_backoff_s(self, experiment: Experiment) -> int | None:
         """Returns how long the kubelet may delay the experiment's restarts; None if that is too long."""
@@ -191,23 +224,19 @@ class Session:
 
     def fits(self, trial: Trial, reserved_s: float = 0.0) -> bool:
         """Returns whether the trial is likely to end within the budget, and to leave `reserved_s` of it."""
-        if trial.short_periods and self._has_needed_restart:
+        if trial.short_periods and self._last_repair_s is not None and not self._subject.is_copy:
             # After an abandoned run, the repair would first need further runs to prove the damage.
             reserved_s = max(reserved_s, (trial.recovery_s or 0) + OBSERVATION_S)
-        return self.estimate_s(trial) + reserved_s <= self._get_time_left_s()
-
-    def can_repeat(self, experiment: Experiment, trial: Trial, reserved_s: float = 0.0) -> bool:
-        """Returns whether the trial fits, and a copy has not since written a file that forbids it."""
-        if not self.fits(trial, reserved_s):
-            return False
-        return not (self._subject.is_copy and experiment.find_refusal(self.data_rule, trial.timeline))
+        if self.health == "damaged":
+            reserved_s += self._last_repair_s or self.repair_s
+        return self.estimate_s(trial) + reserved_s <= self.get_time_left_s()
 
     @property
     def repair_s(self) -> float:
         """The usual time for restarting the subject and checking its health."""
         return 0.0 if self._subject.is_created_per_run else 1.5 * (self.control_s or USUAL_CONTROL_S)
 
-    def _get_time_left_s(self) -> float:
+    def get_time_left_s(self) -> float:
         """Returns the time that is left for faults.
 
         The budget's end is kept for a last repair, or else for judging the last run and removing its copy.
@@ -235,5 +264,7 @@ def _assess_health(trial: Trial, observation: Observation) -> Health:
         return "unknown" if observation.ends_logged_out else "damaged"
     if any(check in AFTERMATH_CHECKS for check in checks):
         return "damaged"
-    is_intact = observation.has_recovered and not observation.proofs
+    # The front door may work again while a worker behind it keeps crashing.
+    has_crashed = RESTARTS in checks or observation.shows_damage
+    is_intact = observation.has_recovered and not (observation.proofs or has_crashed)
     return "healthy" if observation.verdict == "Pass" or is_intact else "unknown"

@@ -3,22 +3,26 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from faultlab.text import format_count
+from faultlab.text import format_count, join_names
 from faultlab_cli.find.plan import describe_skipped
 from faultlab_cli.find.results import Doubt, ExperimentResult, Finding, Results
 from faultlab_cli.find.runner import RUNS_FOLDER
 
 MARKS: Final = {"survived": "✔", "failed": "✘", "inconclusive": "?", "notTried": "·"}
-LEGEND: Final = "✔ survived   ✘ failed, with the finding's number   ? Inconclusive   · not tried"
+LEGEND: Final = (
+    "✔ survived   ✔? with an open check   ✘ failed, with the finding's number   ? Inconclusive   · not tried"
+)
 DOUBTS: Final[Mapping[Doubt, str]] = {
     "unfinished": "the search is unfinished: it still runs, or was killed",
     "stopped": "the search stopped early",
     "suspicion": "a suspected failure was left undecided",
     "nothingTested": "no fault was validly tested",
     "mostlyInconclusive": "most faults were Inconclusive",
+    "untestedLink": "a link that carries work got no valid test",
     "incomplete": "--require-complete needs every permitted single fault to be tried",
 }
 MAX_REASON_LENGTH: Final = 300
+MAX_NAMED: Final = 5
 
 
 def format_clock(seconds: float) -> str:
@@ -75,10 +79,27 @@ def describe_totals(results: Results) -> str:
     """Returns the last line of a search."""
     runs, elapsed = format_count(results.runs, "run"), format_clock(results.elapsed_s)
     totals = f"{_describe_outcome(results)} ({runs} in {elapsed}, seed {results.seed})."
+    totals = " ".join([totals, *describe_caveats(results)])
     if results.is_complete:
         return totals
     covered = sum(result.outcome in ("survived", "failed") for result in results.singles)
     return f"Covered {covered} of {format_count(len(results.singles), 'permitted fault')}. {totals}"
+
+
+def describe_caveats(results: Results) -> Iterator[str]:
+    """Yields a sentence for each part of a system about which the search says little or nothing."""
+    if links := list(results.measure_inconclusive_links()):
+        yield f"Most faults on {join_names(links, limit=MAX_NAMED)} stayed Inconclusive."
+    if results.idle_workloads:
+        yield f"No work and no fault reached {join_names(results.idle_workloads, limit=MAX_NAMED)}."
+    if partial := sum(bool(result.open_checks) for result in results.experiments):
+        yield f"A check stayed open under {format_count(partial, 'fault')}."
+
+
+def format_mark(result: ExperimentResult) -> str:
+    """Returns the text for an experiment in a grid."""
+    mark = MARKS[result.outcome] + ("?" if result.open_checks else "")
+    return f"{mark} {result.finding}" if result.finding else mark
 
 
 def _describe_outcome(results: Results) -> str:
@@ -108,6 +129,11 @@ def describe_gaps(results: Results) -> Iterator[str]:
             reason = experiment.reason
             shortened = reason if len(reason) <= MAX_REASON_LENGTH else f"{reason[:MAX_REASON_LENGTH]}…"
             yield f"? {experiment.title}: {shortened} ({RUNS_FOLDER}/{experiment.run})"
+        if experiment.open_checks:
+            yield (
+                f"✔? {experiment.title}: the other checks held, but too few requests were sent for "
+                f"{join_names(experiment.open_checks)} ({RUNS_FOLDER}/{experiment.run})"
+            )
         if experiment.suspicion:
             yield f'! "{experiment.title}" may be a failure: {experiment.suspicion}.'
     untried = [

@@ -74,6 +74,11 @@ def contains_faults(timeline: Sequence[Entry], others: Sequence[Entry]) -> bool:
     return all(any(_covers(entry, other) for entry in timeline) for other in others)
 
 
+def have_same_faults(first: Sequence[Entry], second: Sequence[Entry]) -> bool:
+    """Returns whether the timelines differ at most in the times and lengths of their faults."""
+    return list(map(_strip_duration, first)) == list(map(_strip_duration, second))
+
+
 def _covers(entry: Entry, other: Entry) -> bool:
     """Returns whether the entry has the other entry's fault, for at least as long."""
     is_as_long = _get_end_s(entry) - _get_start_s(entry) >= _get_end_s(other) - _get_start_s(other)

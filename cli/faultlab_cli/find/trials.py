@@ -108,6 +108,13 @@ class Trial:
         """Returns whether the violation is of an expectation that the user wrote."""
         return (violation.check, violation.part) in self.own_bounds
 
+    def may_stay_open(self, check: str, part: str | None) -> bool:
+        """Returns whether `find` added the check by itself, and a load that hangs can starve it."""
+        if (check, part) in self.own_bounds:
+            return False
+        entries = [entry for entry in self.expect if (entry["check"], _get_part(entry)) == (check, part)]
+        return check in FAULT_CHECKS or any(entry.get("during") == "fault" for entry in entries)
+
     def estimate_s(self, control_s: float) -> float:
         """Returns how long the run is likely to take, if one without faults takes `control_s`."""
         timed = [entry for entry in self.timeline if entry["fault"]["kind"] != "PodFault"]
@@ -181,11 +188,13 @@ class Trial:
         return replace(self, title=title, timeline=timeline, expect=expect)
 
     def keep_only(self, violation: Violation, violations: Sequence[Violation]) -> "Trial":
-        """Returns the trial without the default bounds that its run broke besides this one.
+        """Returns the trial without the other default bounds that its run broke, or that a load can starve.
 
         The reproducer then passes once its own cause is repaired, and the user's bounds hold.
         """
         others = {(other.check, other.part) for other in violations if not other.is_proof}
+        bounds = [(entry["check"], _get_part(entry)) for entry in self.expect]
+        others.update(bound for bound in bounds if self.may_stay_open(*bound))
         others -= self.own_bounds
         others.discard((violation.check, violation.part))
         expect = [entry for entry in self.expect if (entry["check"], _get_part(entry)) not in others]

@@ -3,7 +3,7 @@
 A shape is one fault, or a few that belong together, without a target or a length. `Shape.build` adds both.
 `SHAPES` has the shapes defined here, and `collect_declared_shapes` returns those that kinds of fault add.
 
-To give `find` a new shape, add one entry with a `scope` to `_DECLARED`, at the rank that it deserves.
+To give `find` a new shape, add one entry with a `scope` to `_DECLARED`, which says all that `find` needs.
 """
 
 import random
@@ -109,6 +109,8 @@ class Shape:
     scope: Literal["link", "httpLink", "pod", "special"] | None = None
     """Where `find` applies it in a service: to each link, to each link with HTTP or gRPC, or to one pod of
     each workload. A `special` shape has conditions of its own in `find/services.py`."""
+    found: int = 0
+    """How many bugs of services it reveals in the benchmarks and blind tests. It decides the order."""
     symptom: Literal["errors", "silence", "slowness"] | None = None
     """What the caller on a link sees."""
     kills: bool = False
@@ -301,10 +303,23 @@ _DECLARED: Final = (
         "Answer the calls of {} with errors",
         _build_error,
         scope="httpLink",
+        found=2,
         symptom="errors",
         bounds=[{"check": "amplification", "atMost": MAX_AMPLIFICATION}],
     ),
-    Shape("reset", "Reset the connections of {}", _build_reset, scope="link", symptom="errors"),
+    Shape("reset", "Reset the connections of {}", _build_reset, scope="link", found=4, symptom="errors"),
+    Shape(
+        "kill",
+        "Kill {}",
+        _build_kill,
+        scope="special",
+        found=3,
+        kills=True,
+        explanation=Explanation(
+            "The other replicas must take over when one pod dies.",
+            "Add a readiness probe, and keep no state that only one pod has.",
+        ),
+    ),
     Shape(
         "hang",
         "Let the calls of {} hang",
@@ -312,12 +327,15 @@ _DECLARED: Final = (
         scope="httpLink",
         symptom="silence",
     ),
-    Shape("partition", "Cut off {}", _build_partition, scope="link", symptom="silence", partitions=True),
+    Shape(
+        "partition", "Cut off {}", _build_partition, scope="link", found=3, symptom="silence", partitions=True
+    ),
     Shape(
         "loseResponse",
         "Lose the responses of {}",
         _build_lost_response,
         scope="link",
+        found=1,
         symptom="silence",
         # Some calls must get through, or nothing that an audit could check would be acknowledged.
         percent=50,
@@ -327,6 +345,7 @@ _DECLARED: Final = (
         "Start the caller of {} while its dependency is down",
         _build_cold_start,
         scope="special",
+        found=1,
         is_severe=True,
         recovery_remedy="Retry the first connection, or exit so that Kubernetes restarts the container.",
     ),
@@ -335,6 +354,7 @@ _DECLARED: Final = (
         "Take {} down for longer than clients retry",
         _build_outage,
         scope="special",
+        found=1,
         is_severe=True,
         recovery_remedy="Reconnect without a limit on the attempts, and with a limit on the delay.",
     ),
@@ -343,6 +363,7 @@ _DECLARED: Final = (
         "Let {} vanish without closing its connections, and come back",
         _build_vanishing,
         scope="special",
+        found=4,
         is_severe=True,
         recovery_remedy="Give each call a deadline, and detect dead connections with keepalives.",
     ),
@@ -351,20 +372,10 @@ _DECLARED: Final = (
         "Roll out {}",
         partial(_build_pod_fault, action="restart"),
         scope="special",
+        found=1,
         explanation=Explanation(
             "A rolling update must lose no request.",
             "Add a readiness probe and a preStop sleep, and finish open requests after SIGTERM.",
-        ),
-    ),
-    Shape(
-        "kill",
-        "Kill {}",
-        _build_kill,
-        scope="special",
-        kills=True,
-        explanation=Explanation(
-            "The other replicas must take over when one pod dies.",
-            "Add a readiness probe, and keep no state that only one pod has.",
         ),
     ),
     Shape(
@@ -372,6 +383,7 @@ _DECLARED: Final = (
         "Kill a worker process of {}",
         _build_child_kill,
         scope="special",
+        found=1,
         recovery_remedy="Replace a worker or a pool that has died, or exit so that the container restarts.",
     ),
     Shape(
@@ -388,6 +400,7 @@ _DECLARED: Final = (
         _build_slowdown,
         scope="link",
         symptom="slowness",
+        found=1,
         has_spike=True,
         recovery_remedy="Bound the queues, and drop work whose client has given up.",
     ),
@@ -433,7 +446,7 @@ _DECLARED: Final = (
     Shape("delay", "Slow {} by 50 ms each way", _build_delay),
     Shape("evict", "Evict {}", partial(_build_pod_fault, action="evict")),
 )
-"""Among the shapes with a `scope`, those that have found the most come first."""
+"""A link or a workload of a service begins with the first of these shapes that applies to it."""
 SHAPES: Final[Mapping[str, Shape]] = {shape.name: shape for shape in _DECLARED}
 SERVICE_SHAPES: Final = tuple(shape for shape in _DECLARED if shape.scope)
 

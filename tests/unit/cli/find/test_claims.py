@@ -59,9 +59,13 @@ def read_red_cases(lab):
 
 @pytest.mark.parametrize("checks", [[BUSY], [BUSY, BUSY], [DOWN], [DOWN, BUSY]])
 def test_an_inconclusive_health_check_is_repeated_and_causes_no_restart_and_no_finding(tmp_path, checks):
-    lab, restarted = search_with_health_checks(tmp_path, checks)
-    assert lab.labels[2 : 4 + len(checks)] == ["health"] * (len(checks) + 1) + ["partition"]
+    runs = iter([PASS, BUSY])
+    lab, restarted = search_with_health_checks(tmp_path, checks, lambda _: next(runs, PASS))
+    assert lab.labels[2 : 4 + len(checks)] == ["health"] * (len(checks) + 1) + ["reset"]
     assert (restarted, lab.results.exit_code) == ([], 0)
+    assert lab.get_outcome("reset", "web → database") == "survived", (
+        "a link's first fault is repeated at once"
+    )
 
 
 def test_health_that_stays_unknown_stops_the_search_without_a_finding(tmp_path):

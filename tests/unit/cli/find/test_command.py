@@ -51,7 +51,7 @@ def test_a_dry_run_prints_the_plan_and_only_reads(shop):
         result.output,
         "each link",
         "mailer: ",
-        "database: longOutage, kill",
+        "database: kill, longOutage",
         "replace only if another workload calls it",
         "--allow-data-loss",
         "faultlab.dev/chaos=enabled",
@@ -69,7 +69,7 @@ def test_a_dry_run_can_print_its_experiments_as_json():
 def test_a_namespace_without_consent_gets_the_plan_and_no_run(shop):
     result = find("shop")
     assert_mentions(str(result.exception), "does not allow faults")
-    assert (result.exception.code, "database: longOutage, kill" in result.output) == (2, True)
+    assert (result.exception.code, "database: kill, longOutage" in result.output) == (2, True)
     assert {request.method for request in shop.asked} == {"GET"}
 
 

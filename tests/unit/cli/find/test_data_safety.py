@@ -331,7 +331,7 @@ def test_no_pair_and_no_repair_restarts_a_workload_with_data(tmp_path):
         assert not any(has_fault(scenario["spec"], '"app": "it"', *words) for scenario in lab.scenarios)
 
 
-@pytest.mark.parametrize(("appears_after", "kills"), [("reset", 0), ("kill", 1)])
+@pytest.mark.parametrize(("appears_after", "kills"), [("control", 0), ("kill", 1)])
 def test_a_database_that_appears_during_the_search_ends_the_kills(tmp_path, appears_after, kills):
     """The second case is a finding, which would be repeated."""
     results = {}

@@ -38,22 +38,23 @@ def get_spec(lab, label):
     return lab.scenarios[lab.labels.index(label)]["spec"]
 
 
-def test_every_dependency_gets_a_fault_before_any_gets_its_third_and_every_shape_comes_early():
+def test_every_link_and_workload_gets_its_best_fault_first_and_proven_shapes_come_before_rare_ones():
     experiments = list_experiments(make_shop(), CHAIN, allows_data_loss=True)
-    components = [experiment.component for experiment in experiments]
-    until_all = components[: max(map(components.index, ("database", "cache", "bank")))]
-    assert max(map(until_all.count, until_all)) <= 2
-    assert {experiment.shape.name for experiment in experiments[: len(SERVICE_SHAPES) + 2]} == {
-        shape.name for shape in SERVICE_SHAPES
-    }
+    targets = {experiment.target for experiment in experiments}
+    shapes = [experiment.shape.name for experiment in experiments]
+    assert {experiment.target for experiment in experiments[: len(targets)]} == targets
+    assert set(shapes[: len(targets)]) == {"fail", "reset", "kill"}
+    before_clock = shapes[: shapes.index("clock")]
+    assert {shape.name for shape in SERVICE_SHAPES if shape.found} <= set(before_clock)
+    assert 2 <= before_clock.count("partition") < shapes.count("partition")
 
 
-def test_a_suspect_is_shown_at_once_and_confirmed_in_full_with_the_reserved_time(tmp_path):
+def test_a_suspect_is_shown_and_confirmed_in_full_before_the_next_fault(tmp_path):
     crash = fail("restarts", lead="web: terminating connection", exception="KeyError at load.py:7")
     lab = Lab(tmp_path, lambda spec: crash if resets_database(spec) else PASS)
     results = lab.search(make_shop(), 150)
     assert not results.is_complete
-    assert lab.labels.index("confirm") > lab.labels.index("loseResponse")
+    assert lab.labels[:5] == ["control", "reset", "health", "confirm", "health"]
     short, full = get_spec(lab, "reset"), lab.read_reproducer()
     assert (is_short(short), get_length_s(short["timeline"])) == (True, 5)
     assert (is_short(full), get_length_s(full["timeline"]), "warmUp" in full) == (False, 9, False)
@@ -128,7 +129,7 @@ def test_giving_up_and_not_retrying_at_the_start_are_two_findings_unless_a_mild_
         return [finding.remedy for finding in lab.search(make_shop(), 500).findings]
 
     remedies = search('"all"')
-    assert [find_mention(remedies, "attempts"), find_mention(remedies, "first connection")] == remedies
+    assert [find_mention(remedies, "first connection"), find_mention(remedies, "attempts")] == remedies
     assert len(search('"all"', "reset")) == 1
 
 
@@ -236,16 +237,6 @@ def test_a_broken_bound_in_an_inconclusive_full_run_takes_the_tick_back(tmp_path
     assert lab.search(make_shop(), 400).doubt == "suspicion"
 
 
-def test_a_suspect_that_does_not_fail_again_leaves_the_next_its_time(tmp_path):
-    def behave(spec):
-        if has_fault(spec, "oneWay"):
-            return fail("restarts")
-        return fail("errorRate") if has_fault(spec, "isolate") and is_short(spec) else PASS
-
-    lab = Lab(tmp_path, behave, delay_s=lambda spec: 35 * bool(spec["timeline"] and not is_short(spec)))
-    assert [finding.check for finding in lab.search(make_shop(), 250).findings] == ["restarts"]
-
-
 def test_a_bound_of_the_users_on_the_time_after_a_fault_begins_promptly(tmp_path):
     lab = Lab(tmp_path)
     lab.search(make_shop(expect=[{"check": "errorRate", "during": "after", "atMost": "0.05"}]), 50)
@@ -260,7 +251,7 @@ def test_damage_after_an_abandoned_run_is_suspected(tmp_path):
     )
     results = lab.search(make_shop(), 100)
     assert [result.shape for result in results.experiments if result.suspicion] == [
-        "coldStart",
+        "partition",
         "loseResponse",
     ]
 
@@ -271,7 +262,7 @@ def test_lost_data_stays_a_finding_if_its_full_run_fails_another_check(tmp_path)
             return PASS
         return fail("audit" if is_short(spec) else "restarts")
 
-    findings = Lab(tmp_path, behave).search(make_shop(), 150).findings
+    findings = Lab(tmp_path, behave).search(make_shop(), 250).findings
     assert [finding.check for finding in findings] == ["restarts", "audit"]
 
 
@@ -295,14 +286,6 @@ def test_a_suspected_leak_takes_no_time_from_a_shape_that_is_still_untried(tmp_p
         return set(lab.labels).intersection(shape.name for shape in SERVICE_SHAPES)
 
     assert list_shapes(replace(PASS, growths=[Growth("web", Resource.THREADS, 40)])) == list_shapes(PASS)
-
-
-def test_kills_and_rollouts_reach_a_second_workload_before_a_second_link_is_cut_off():
-    shapes = [
-        experiment.shape.name for experiment in list_experiments(make_shop(), CHAIN, allows_data_loss=True)
-    ]
-    second_partition = shapes.index("partition", shapes.index("partition") + 1)
-    assert [shapes[:second_partition].count(shape) for shape in ("kill", "rollout")] == [2, 2]
 
 
 @pytest.mark.parametrize("budget_s", range(200, 260, 10))

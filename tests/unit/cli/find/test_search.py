@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from faultlab_cli.find import suspects
+from faultlab_cli.find import examiner
 from faultlab_cli.find.observations import Growth, Traffic
 from faultlab_cli.find.planner import STORE_SHAPES, list_experiments
 from faultlab_cli.find.summary import describe_confirmation
@@ -80,9 +80,9 @@ def test_a_failure_is_shrunk_to_the_fault_that_it_needs_and_confirmed(tmp_path):
     assert (finding.faults, finding.failed, finding.runs, finding.minimal) == (1, 3, 3, True)
     (entry,) = lab.read_reproducer()["timeline"]
     assert (entry["at"], entry["fault"]["spec"]["target"]) == ("1s", {"role": "any", "mode": "all"})
-    confirmation = lab.labels.index("confirm")
-    assert lab.labels[confirmation + 1 : confirmation + 4] == ["shrink-1", "confirm-1", "confirm-1"]
-    assert lab.scenarios[confirmation + 3]["spec"] == lab.read_reproducer()
+    shrink = lab.labels.index("shrink-1")
+    assert lab.labels[shrink + 1 : shrink + 3] == ["confirm-1", "confirm-1"]
+    assert lab.scenarios[shrink + 2]["spec"] == lab.read_reproducer()
     assert results.exit_code == 1
 
 
@@ -117,7 +117,7 @@ def test_a_failure_that_does_not_repeat_says_so_and_inconclusive_runs_do_not_cou
     verdicts = iter([fail(LOST), fail(LOST), INCONCLUSIVE, PASS, PASS])
     lab = Lab(tmp_path, lambda spec: next(verdicts) if has_fault(spec, "jump", "leader") else PASS)
     (finding,) = lab.search(make_store(), 400).findings
-    assert (finding.failed, finding.runs) == (1, 3)
+    assert (finding.failed, finding.runs) == (2, 3)
     assert_mentions(describe_confirmation(finding), "one Pass will not prove")
 
 
@@ -186,7 +186,7 @@ def test_inconclusive_runs_are_tried_once_more_and_count_as_not_tested(tmp_path)
     assert lab.labels.count("powerFailure") == 2
 
 
-@pytest.mark.parametrize("doubt", sorted(suspects._LASTING_DOUBTS))
+@pytest.mark.parametrize("doubt", sorted(examiner._LASTING_DOUBTS))
 def test_a_fault_that_does_not_suit_the_system_is_not_tried_again(tmp_path, doubt):
     lab = Lab(tmp_path, lambda spec: replace(INCONCLUSIVE, doubts=[doubt]) if spec["timeline"] else PASS)
     lab.search(make_store())
@@ -304,7 +304,7 @@ def test_failures_of_one_link_are_one_finding_but_a_rollout_and_a_kill_are_two(t
         return fail("errorRate") if is_front or has_fault(spec, "NetworkPartition", "cache") else PASS
 
     findings = Lab(tmp_path, behave).search(make_shop(is_created_per_run=True), 900).findings
-    assert [finding.title for finding in findings] == ["Roll out web", "Kill web", "Cut off web → cache"]
+    assert [finding.title for finding in findings] == ["Kill web", "Roll out web", "Cut off web → cache"]
 
 
 class BrokenPool:
@@ -329,7 +329,7 @@ def test_lasting_damage_is_reset_and_health_is_proven_before_the_next_fault(tmp_
     shop = BrokenPool()
     lab = Lab(tmp_path, shop.behave, shop.reset)
     (finding,) = lab.search(make_shop(), 600).findings
-    assert lab.labels[1:5] == ["reset", "health", "health", "partition"]
+    assert lab.labels[1:5] == ["reset", "health", "health", "confirm"]
     assert (finding.failed, shop.faults_while_broken, shop.is_broken) == (3, 0, False)
 
 
@@ -349,7 +349,7 @@ def test_a_restarted_pod_without_a_readiness_probe_gets_a_second_check(
 
     lab = Lab(tmp_path, behave, shop.reset)
     results = lab.search(replace(subject, members=members), 400)
-    following = [] if stops else ["partition"]
+    following = [] if stops else ["confirm"]
     assert lab.labels[3 : 4 + checks] == ["health"] * checks + following
     assert bool(results.stopped) == stops
 
@@ -455,8 +455,8 @@ def test_the_kubelets_backoff_is_not_held_against_a_running_system(tmp_path):
         if any("kill" in fault and "database" in fault for fault in list_faults(spec)):
             allowed.append(int(get_bounds(spec, "recovered")[0]["atMost"][:-1]))
     assert len(allowed) == 4
-    # The second is a plain kill, with a back-off of 10 s. The last outage outlasts its back-off of 40 s.
-    assert [bound - RECOVERY_S for bound in allowed] == [6, 11, 11, 6]
+    # The outages outlast their back-offs of 10 and 20 s. The last is a plain kill, with one of 40 s.
+    assert [bound - RECOVERY_S for bound in allowed] == [1, 1, 6, 41]
 
 
 def test_an_interruption_keeps_what_was_found(tmp_path):
@@ -497,7 +497,7 @@ def test_the_summary_and_junit_show_what_was_survived_failed_and_not_tested(tmp_
     rows = [line.split() for line in text.splitlines()]
     for row in (["partition", "✘", "1", "✔"], ["killAndRestart", "✔", "·"], ["powerFailure", "?"]):
         assert row in rows, text
-    assert_mentions(text, "too few requests", "--budget", "Failed 1 of 1", "found-1.yaml --client client.py")
+    assert_mentions(text, "too few requests", "--budget", "Failed 2 of 2", "found-1.yaml --client client.py")
     suite = ElementTree.parse(tmp_path / "junit.xml").getroot()[0]
     assert (suite.get("failures"), suite.get("errors")) == ("2", "0")
     assert len(suite.findall("testcase/skipped")) == int(suite.get("skipped")) > 0
