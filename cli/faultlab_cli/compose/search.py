@@ -51,6 +51,8 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
         if folder != command.continued and (folder / RESULTS_FILE).exists():
             raise CliError(f"{folder} has the results of another search: change --out, or use --continue")
         copy.check_outside()
+        # A fresh start would restart a protected service, and repeat a setup that may reach a real database.
+        keeps_running = command.protected or options.allows_outside
         try:
             with copy.start(keep=keep) as (namespace, service):
                 return replace(
@@ -65,7 +67,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
                     setup=copy.public_options.setup,
                     explain_server_errors=partial(copy.explain_server_errors, service),
                     check_services=copy.check_candidates,
-                    start_afresh=partial(copy.start_afresh, service),
+                    start_afresh=None if keeps_running else partial(copy.start_afresh, service),
                 ).execute()
         finally:
             # `--continue` accepts only a folder that is empty or has results, and may have chosen another.

@@ -109,7 +109,7 @@ class FindCommand:
     check_services: Callable[[], None] = lambda: None
     """Called before the first fault. Raises CliError if the search would be pointless."""
     start_afresh: Callable[[float], None] | None = None
-    """Replaces the copy by a new one in the same namespace, within so many seconds. Raises CliError."""
+    """See `Subject.start_afresh`."""
 
     def execute(self) -> int:
         """Prints the plan and searches. Returns the exit code, and raises CliError for invalid input."""
@@ -118,7 +118,9 @@ class FindCommand:
         earlier = read_results(self.continued) if self.continued else None
         ci_reports = CiReports() if self.dry_run else CiReports(self.junit)
         with ci_reports.report_errors("find"), self._open_subject() as (kube, found):
-            subject = replace(self._name_workloads(found), is_copy=self.is_copy)
+            subject = replace(
+                self._name_workloads(found), is_copy=self.is_copy, start_afresh=self.start_afresh
+            )
             allows_faults = subject.inventory is None or subject.inventory.allows_faults
             if allows_faults:
                 operator = OperatorPod(kube, self.target.lab_namespace)
@@ -359,7 +361,6 @@ class FindCommand:
                     chooses_users=self._chooses_users(subject),
                     reduce_load=reduce_load,
                     check_services=self.check_services,
-                    start_afresh=self.start_afresh,
                 ).run()
             except KeyboardInterrupt as interrupt:
                 results.stop(str(interrupt) or "it was interrupted")

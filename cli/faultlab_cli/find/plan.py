@@ -62,7 +62,9 @@ def describe_plan(
         yield "  Combine pairs of the faults that it survives."
     yield f"  By the manifests: {describe_size(subject, experiments, None)}"
     if not subject.is_created_per_run:
-        if restartable := subject.list_restartable(rule):
+        if subject.start_afresh:
+            yield "  If a fault leaves it broken, start it afresh, with empty volumes."
+        elif restartable := subject.list_restartable(rule):
             yield f"  If a fault leaves it broken, restart {join_names(restartable)} as needed."
         yield "Data:"
         yield from (f"  {member.name} {_describe_data(member, rule)}." for member in rule.members)

@@ -29,21 +29,13 @@ class Repairs:
     """Proves that the subject is healthy, and restarts what a fault has left broken."""
 
     def __init__(
-        self,
-        subject: Subject,
-        session: Session,
-        runner: Runner,
-        results: Results,
-        builder: TrialBuilder,
-        start_afresh: Callable[[float], None] | None,
+        self, subject: Subject, session: Session, runner: Runner, results: Results, builder: TrialBuilder
     ) -> None:
         self._subject = subject
         self._session = session
         self._runner = runner
         self._results = results
         self._builder = builder
-        # A fresh start would restart a protected service too.
-        self._start_afresh = None if subject.protected else start_afresh
         self._reason = ""
         """Why the latest health check did not pass."""
         self.data_loss: Observation | None = None
@@ -71,17 +63,15 @@ class Repairs:
 
         Raises Damaged if it stays damaged, Stopped if its health stays unknown, and for a copy OutOfTime.
         """
-        can_repair = self._start_afresh or (
-            self._choose_restarts() and not self._subject.missing_consent_to_replace
-        )
-        if self._session.health == "damaged" and not can_repair:
+        may_restart = self._choose_restarts() and not self._subject.missing_consent_to_replace
+        if self._session.health == "damaged" and not (may_restart or self._subject.start_afresh):
             self._session.health = "unknown"  # The only hope is that the damage has passed by itself.
         if not self.is_damaged():
             return
         started_s = self._session.get_elapsed_s()
-        if self._start_afresh:
+        if self._subject.start_afresh:
             restarted = [member.name for member in self._subject.members]
-            obstacle = self._replace_copy(self._start_afresh)
+            obstacle = self._replace_copy(self._subject.start_afresh)
         else:
             restarted = self._choose_restarts()
             obstacle = self._restart(restarted)
@@ -104,10 +94,9 @@ class Repairs:
         if not self._session.fits(trial):
             return None
         self.restore()
-        is_refused = self._subject.is_copy and experiment.find_refusal(
-            self._session.data_rule, trial.timeline
-        )
-        if is_refused or not self._session.fits(trial):
+        if self._subject.is_copy and experiment.find_refusal(self._session.data_rule, trial.timeline):
+            return None
+        if not self._session.fits(trial):
             return None
         return self._session.apply(experiment, trial, label, purpose)
 

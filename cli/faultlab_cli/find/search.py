@@ -48,20 +48,18 @@ class Search:
         chooses_users: bool = False,
         check_services: Callable[[], None] = lambda: None,
         reduce_load: Callable[[Observation], Subject | None] = lambda _: None,
-        start_afresh: Callable[[float], None] | None = None,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         """`reduce_load` returns the subject with a load that avoids a control's problem, or None.
 
         `check_services` is called after the run without faults, and may raise CliError.
-        `start_afresh` replaces a copy by a new one within so many seconds, or raises CliError.
         """
         self._reduce_load = reduce_load
         self._check_services = check_services
         self._subject, self._results, self._allows_data_loss = subject, results, allows_data_loss
         self._builder = TrialBuilder(subject)
         self._session = Session(subject, runner, recorder, results, clock, allows_data_loss=allows_data_loss)
-        self._repairs = Repairs(subject, self._session, runner, results, self._builder, start_afresh)
+        self._repairs = Repairs(subject, self._session, runner, results, self._builder)
         self._findings = Findings(subject, self._session, self._repairs, results)
         self._chooses_users = chooses_users
         self._examiner = Examiner(

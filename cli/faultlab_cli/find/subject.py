@@ -1,6 +1,6 @@
 """What `find` tests: the Scenario that every run starts from, and the workloads behind it."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -46,6 +46,8 @@ class Subject:
     """The port that gets the load, if the lab has chosen it."""
     is_copy: bool = False
     """Whether the lab has started the workloads from a Compose file, and so may destroy their data."""
+    start_afresh: Callable[[float], None] | None = None
+    """Replaces a copy by a new one within so many seconds, or raises CliError. None if that is unsafe."""
     has_generated_load: bool = False
     left_out_operations: Sequence[str] = ()
     """The operations that a generated load lacks, and that might reach a further workload."""

@@ -470,3 +470,28 @@ def test_the_option_lifts_both_defences(cluster: Cluster) -> None:
     cluster.reports = lambda: [EgressReport((Egress("web", "192.0.2.5", 5432),))]
     find("--allow-outside", web=WEB | {"environment": {"DB_IP": "192.0.2.5"}})
     assert (len(cluster.searches), cluster.policies) == (1, [])
+
+
+@pytest.mark.parametrize("option", ["--protect web", "--allow-outside"])
+def test_a_copy_that_may_have_a_users_data_is_not_started_afresh(cluster: Cluster, option: str) -> None:
+    find(option, web=WEB)
+    assert cluster.searches[0].start_afresh is None
+
+
+def test_a_fresh_start_deletes_the_volumes_and_repeats_the_setup(cluster: Cluster, monkeypatch) -> None:
+    def search(command: FindCommand) -> int:
+        cluster.events.clear()
+        monkeypatch.setattr(startup.Startup, "_build_path", lambda _, manifest: f"/{manifest['kind']}")
+        monkeypatch.setattr(cluster, "delete", lambda path, **_: cluster.events.append(f"delete {path}"))
+        command.start_afresh(60)
+        return 0
+
+    monkeypatch.setattr(FindCommand, "execute", search)
+    find("--setup 'web: migrate'", web=WEB | {"volumes": [{"type": "volume", "target": "/data"}]})
+    steps = [event for event in cluster.events if not event.startswith(("ready", "run"))]
+    assert steps[:4] == [
+        "delete /Deployment",
+        "delete /PersistentVolumeClaim",
+        "create web",
+        "migrate in web",
+    ]

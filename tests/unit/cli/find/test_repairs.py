@@ -6,7 +6,6 @@ import pytest
 
 from faultlab_cli.errors import CliError
 
-from tests.support.sentences import assert_mentions
 from tests.unit.cli.find.fakes import PASS, Lab, fail, has_fault, make_shop
 
 
@@ -31,9 +30,9 @@ class PoisonedCopy:
             raise CliError("database is not ready")
         self.is_poisoned = False
 
-    def search(self, budget_s, **fields):
-        subject = replace(make_shop(), is_copy=True, **fields)
-        return self.lab.search(subject, budget_s, start_afresh=self.start_afresh)
+    def search(self, budget_s):
+        subject = replace(make_shop(), is_copy=True, start_afresh=self.start_afresh)
+        return self.lab.search(subject, budget_s)
 
 
 def test_a_crashing_worker_is_confirmed_and_repaired_before_the_next_fault(tmp_path):
@@ -42,12 +41,6 @@ def test_a_crashing_worker_is_confirmed_and_repaired_before_the_next_fault(tmp_p
     repair = ["health", "afresh", "health"]
     assert copy.lab.labels[:10] == ["control", "reset", *repair, "confirm", *repair, "reset"]
     assert (len(results.findings), results.state, copy.faults_while_poisoned) == (1, "finished", 0)
-
-
-def test_a_copy_with_a_protected_service_is_not_started_afresh(tmp_path):
-    copy = PoisonedCopy(tmp_path)
-    assert_mentions(copy.search(300, protected=["database"]).stopped, "stays damaged")
-    assert "afresh" not in copy.lab.labels
 
 
 @pytest.mark.parametrize("start_s", [20, 500])
