@@ -1,6 +1,6 @@
 """A search with default permissions loses none of a namespace's data, and still restarts what is stateless.
 
-`FAULTLAB_FIND_MINUTES` sets the budget. The default of `find`, 10, is enough on a quiet machine.
+`FAULTLAB_FIND_MINUTES` sets the budget. Each of the 13 links gets a fault first, so allow at least 30.
 """
 
 import json

@@ -39,16 +39,10 @@ STORE_SHAPES: Final = tuple(
     )
 )
 """The shapes that have found the most come first."""
+_ABOVE_RARE_SHAPES: Final = 1.5
+"""A shape that has found nothing has a promise of at most 1."""
 FAILOVER_S: Final = 25
 """How long a store's leader is cut off or paused. Kafka and MongoDB need about 20 s to replace it."""
-
-
-class _Priority(NamedTuple):
-    """Decides which experiment comes next: the one with the highest priority."""
-
-    is_first_on_target: bool
-    promise: float
-    """What its shape has found, divided by a number that grows with each use (the Sainte-Laguë method)."""
 
 
 class _Role(NamedTuple):
@@ -93,28 +87,33 @@ def list_experiments(
 
 
 def _order(experiments: Sequence[Experiment]) -> list[Experiment]:
-    """Returns the experiments by their priority, and otherwise in the given order.
+    """Returns the most promising experiments first, and otherwise keeps the given order.
 
-    Each link and workload of a service first gets the first of its faults. For a link that is a fast failure,
-    which shows which endpoints need it. Then the shapes take turns, and those that have found the most get a
-    second turn before the others get their first. A store gets every shape once before any twice.
+    Each link of a service first fails fast, which shows which endpoints need it, and each workload is killed.
+    Then the shapes take turns. A workload that may not be killed gets another fault before any rare shape has
+    its turn. A store gets every shape once before any twice.
     """
     first_by_target: dict[str, Experiment] = {}
     for experiment in experiments:
         first_by_target.setdefault(experiment.target, experiment)
     uses: Counter[Shape] = Counter()
 
-    def prioritize(experiment: Experiment) -> _Priority:
-        is_in_service = bool(experiment.component)
-        if is_in_service and first_by_target[experiment.target] is experiment:
-            return _Priority(is_first_on_target=True, promise=0)
-        found = experiment.shape.found if is_in_service else 0
-        return _Priority(is_first_on_target=False, promise=(1 + found) / (1 + 2 * uses[experiment.shape]))
+    def estimate_promise(experiment: Experiment) -> float:
+        shape = experiment.shape
+        if not experiment.component:
+            return -uses[shape]
+        # The Sainte-Laguë method: a shape's share of the runs grows with what it has found.
+        promise = (1 + shape.found) / (1 + 2 * uses[shape])
+        if first_by_target[experiment.target] is not experiment:
+            return promise
+        if shape.symptom == "errors" or shape.kills:
+            return math.inf
+        return max(promise, _ABOVE_RARE_SHAPES)
 
     remaining = list(experiments)
     ordered = []
     while remaining:
-        chosen = max(remaining, key=prioritize)
+        chosen = max(remaining, key=estimate_promise)
         remaining.remove(chosen)
         ordered.append(chosen)
         uses[chosen.shape] += 1

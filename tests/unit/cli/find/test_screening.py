@@ -49,6 +49,12 @@ def test_every_link_and_workload_gets_its_best_fault_first_and_proven_shapes_com
     assert 2 <= before_clock.count("partition") < shapes.count("partition")
 
 
+def test_a_workload_that_may_not_be_killed_gets_another_fault_before_any_rare_one():
+    experiments = list_experiments(replace(make_shop(), protected=["bank"]), CHAIN, allows_data_loss=False)
+    first_rare = next(index for index, experiment in enumerate(experiments) if not experiment.shape.found)
+    assert {"bank", "cache"} <= {experiment.target for experiment in experiments[:first_rare]}
+
+
 def test_a_suspect_is_shown_and_confirmed_in_full_before_the_next_fault(tmp_path):
     crash = fail("restarts", lead="web: terminating connection", exception="KeyError at load.py:7")
     lab = Lab(tmp_path, lambda spec: crash if resets_database(spec) else PASS)
