@@ -58,7 +58,7 @@ def measure(bench: Bench) -> dict[str, dict[str, object]]:
         for number, trial in enumerate(trials):
             file = bench.folder / f"{way}-{number}.yaml"
             file.write_text(yaml.safe_dump(trial.write_into(subject.source.written, "pace", None)))
-            verdicts.append(bench.run_twin(file, ["--locustfile", str(SHOP / "locustfile.py")]))
+            verdicts.append(bench.run_reproducer(file, ["--locustfile", str(SHOP / "locustfile.py")]))
         seconds = (time.monotonic() - started) / len(SHAPES)
         results[way] = {"secondsPerFault": round(seconds, 1), "verdicts": verdicts}
     return results
