@@ -42,7 +42,7 @@ class Election:
     __slots__ = (
         "_early_campaigns_left",
         "_elapsed",
-        "_fruitless_vote",
+        "_first_votes",
         "_is_blocking_election",
         "_last_leader",
         "_rng",
@@ -57,8 +57,8 @@ class Election:
         self._votes: dict[NodeId, bool] = {}
         self._early_campaigns_left = 0
         self._last_leader: NodeId | None = None
-        self._fruitless_vote: VoteRequest | None = None
-        """The request that this member granted last, unless it has heard a leader since."""
+        self._first_votes: dict[NodeId, int] = {}
+        """The term in which each candidate first got this member's vote, since its last campaign or leader."""
         self._is_blocking_election = False
         """Whether this learner has refused a candidate's outdated log since its last campaign or leader."""
         self.restart_timer()
@@ -88,7 +88,7 @@ class Election:
     def reset_on_leader_contact(self) -> None:
         """Restarts the timer with the same timeout, and renews the promise not to vote."""
         self._state.promise.renew()
-        self._fruitless_vote = None
+        self._first_votes.clear()
         self._is_blocking_election = False
         self._reset_elapsed()
 
@@ -144,6 +144,7 @@ class Election:
             term = state.term
             state.set_role("candidate")
         state.leader = None
+        self._first_votes.clear()
         self._is_blocking_election = False
         self.restart_timer()
         self._votes = {state.id: True}
@@ -235,34 +236,31 @@ class Election:
     def _count_higher_priorities(self) -> int:
         """Returns how many distinct priorities above this member's the voters have, up to
         `_MAX_RANKS_WAITED`. Remembers the last known leader and leaves it out, since a lost leader is not
-        worth waiting for. Nor is a candidate that got this member's vote and has not become the leader.
+        worth waiting for.
         """
         state = self._state
         self._last_leader = state.leader or self._last_leader
         priorities = state.config.priorities
         own_priority = priorities.get(name_of(state.id), 0)
-        passed_over = (self._last_leader, self._fruitless_vote and self._fruitless_vote.sender)
         voter_priorities = {
             priorities.get(name_of(voter), 0)
             for voter in state.configuration.voters
-            if voter not in passed_over
+            if voter != self._last_leader
         }
         return min(sum([priority > own_priority for priority in voter_priorities]), _MAX_RANKS_WAITED)
 
     def _handle_vote(self, request: VoteRequest) -> None:
-        """Grants or refuses a real vote. A grant resets the timer, and is sent once the vote is durable."""
+        """Grants or refuses a real vote. The grant is sent once the vote is durable, and resets the timer
+        unless an earlier vote for the same candidate has produced no leader."""
         state = self._state
         if not self._may_grant(request):
             self.refuse(request)
             return
         state.vote = request.sender
-        self._reset_elapsed()
-        # A candidate that hears no votes campaigns again and again. With one long timeout for all those
-        # terms, this member would never campaign itself.
-        earlier = self._fruitless_vote
-        if earlier and earlier.sender == request.sender and earlier.term < request.term:
-            self.restart_timer()
-        self._fruitless_vote = request
+        # A candidate that hears no votes campaigns again and again. If each of those votes reset the timer,
+        # a member with a longer timeout would never campaign itself.
+        if self._first_votes.setdefault(request.sender, request.term) == request.term:
+            self._reset_elapsed()
         state.after_persist.append(VoteResponse(state.id, request.sender, state.term, True, False))
 
     def _may_grant(self, request: VoteRequest) -> bool:

@@ -172,14 +172,10 @@ def test_a_majority_elects_a_leader_after_a_promotion_was_overwritten() -> None:
 
 
 @pytest.mark.slow
-def test_a_voter_with_a_long_timeout_gets_its_turn_beside_a_deaf_candidate() -> None:
-    """In this run without pre-vote, only that voter's log is recent enough to win."""
-    assert simulate(830007760).violation is None
-
-
-@pytest.mark.slow
-def test_without_pre_vote_a_half_connected_preferred_member_does_not_block_the_election() -> None:
-    assert simulate(830007923).violation is None
+@pytest.mark.parametrize("seed", [830007760, 830007923, 850000753])
+def test_a_voter_with_a_long_timeout_gets_its_turn_beside_a_deaf_candidate(seed: int) -> None:
+    """These runs have no pre-vote. The voter's timeout is long by chance, or because of its low priority."""
+    assert simulate(seed).violation is None
 
 
 @pytest.mark.slow
