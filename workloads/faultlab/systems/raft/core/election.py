@@ -58,7 +58,7 @@ class Election:
         self._early_campaigns_left = 0
         self._last_leader: NodeId | None = None
         self._first_votes: dict[NodeId, int] = {}
-        """The term in which each candidate first got this member's vote, since its last campaign or leader."""
+        """The first term in which each candidate got this member's vote since its last campaign or leader."""
         self._is_blocking_election = False
         """Whether this learner has refused a candidate's outdated log since its last campaign or leader."""
         self.restart_timer()
