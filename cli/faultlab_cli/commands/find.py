@@ -127,7 +127,8 @@ def find(
         typer.Option(
             "--send",
             metavar="'POST PATH'",
-            help="Let the generated load send this POST, although it is no create. May be repeated.",
+            help="Let the generated load send this POST, although it is no create. Without an OpenAPI "
+            "document, a body may follow the path. May be repeated.",
         ),
     ] = None,
     headers: Headers = None,

@@ -1,13 +1,18 @@
 """Words one message on everything that keeps a project's services from running in a copy. Pure."""
 
+import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from typing import Final
 
 from faultlab_cli.compose.stores import identify_server
 from faultlab_cli.discovery import vocabulary
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
+
+_DASHBOARD: Final = re.compile(r"\bcelery\b.* flower\b|\bmher/flower\b|\brq-dashboard\b|^\S* flower\b")
+"""The dashboard of a task queue, in an image and a command. It often runs from the application's image."""
 
 
 @dataclass
@@ -72,6 +77,8 @@ def list_applications(services: Mapping[str, Document]) -> list[str]:
 
 def is_tool(name: str, service: Document) -> bool:
     """Returns whether the service is for monitoring or administration."""
+    if _DASHBOARD.search(" ".join([service.get("image", ""), *(service.get("command") or ())])):
+        return True
     return vocabulary.matches_name(vocabulary.TOOL, {**service, "name": name})
 
 

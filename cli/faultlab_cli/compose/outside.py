@@ -61,6 +61,8 @@ _NO_OUTSIDE_HOST: Final = re.compile(
 _PYTHON_MODULE: Final = re.compile(r"\bpython[\d.]*( -\w)* -m [\w.]+")
 """A module that Python runs. Its name and a number, as in `http.server 8000`, resemble a host and a port."""
 _NO_ADDRESS_SETTING: Final = re.compile(r"(VERSION|RELEASE|SUBNET|TAG|IMAGE|USER|PASSWORD|_AUTH)$", re.I)
+_COMMENT: Final = re.compile(r'''^[ \t]*(#|;|//|--|\*).*|\A\s*"""(?s:.*?)"""''', re.M)
+"""A line with only a comment, or a module's docstring. Django writes links to its manual into both."""
 _CODE_SUFFIXES: Final = (".py", ".js", ".ts", ".rb", ".php", ".sh", ".sql")
 _LIVE_KEY: Final = re.compile(r"[rs]k[-_]|AKIA|SG\.|gh[op]_|xox[bp]-")
 """The prefixes of well-known providers' keys."""
@@ -122,7 +124,7 @@ def list_outside_references(project: Project, files: Mapping[str, str]) -> Itera
     for name, text in files.items():
         if name.endswith(".log"):
             continue  # A mounted log is full of its clients' addresses.
-        settings = re.sub(r"(?m)^[ \t]*(#|;|//|--|\*).*", "", text)
+        settings = _COMMENT.sub("", text)
         upstreams = re.findall(r"\bupstream\s+([\w.-]+)", settings)  # nginx's own names for its backends.
         # In code, `host=db_host` names a variable.
         patterns = () if name.endswith(_CODE_SUFFIXES) else (_HOST_ENTRY,)

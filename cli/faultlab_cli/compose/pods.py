@@ -9,7 +9,7 @@ from faultlab.masking import Masker
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.remote import build_api_server
 from faultlab_cli.compose.names import to_label
-from faultlab_cli.compose.symptoms import drop_shutdown
+from faultlab_cli.compose.symptoms import drop_noise
 from faultlab_cli.compose.translation import SERVICE_LABEL, Translation
 from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_kube.remote.client import PodName, RemoteError, execute
@@ -49,7 +49,7 @@ class Pods:
         options = {"container": container, "tailLines": MAX_LOG_LINES}
         with suppress(ApiError):  # A container that has not started has no log.
             response = self.kube.request("GET", f"{self.path}/{pod['metadata']['name']}/log", params=options)
-            return drop_shutdown(_split_lines(response.text))
+            return drop_noise(_split_lines(response.text))
         return []
 
     def list_warnings(self, pod: Document) -> list[str]:

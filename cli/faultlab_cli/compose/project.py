@@ -107,6 +107,11 @@ def load_project(options: ComposeOptions, console: Console) -> Project:
             console.print(f"Warning: the variable {name} is not set, so it is empty.", highlight=False)
     # Compose doubles each dollar sign, so that its output is a Compose file again.
     model = json.loads(process.stdout.replace("$$", "$"))
+    if not model.get("services"):
+        profiles = sorted(_run_compose([*command, "--profiles"], file).stdout.split())
+        if profiles:
+            problem = f"every service has a profile ({', '.join(profiles)})"
+            raise CliError(f"{problem}: choose one by a variable, as in COMPOSE_PROFILES={profiles[0]}")
     for source in (*model.get("secrets", {}).values(), *model.get("configs", {}).values()):
         if variable := source.get("environment"):
             listing = _run_compose([*command, "--environment"], file).stdout

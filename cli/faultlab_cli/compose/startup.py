@@ -17,7 +17,7 @@ from faultlab_cli.compose.pods import Pods, get_container_status
 from faultlab_cli.compose.setup import STEP_TIMEOUT_S, SetupStep, run_step
 from faultlab_cli.compose.stores import identify_server
 from faultlab_cli.compose.symptoms import TAIL_LINES
-from faultlab_cli.compose.translation import SERVICE_LABEL, list_published_ports, may_exit
+from faultlab_cli.compose.translation import SERVICE_LABEL, list_published_ports, may_exit, parse_seconds
 from faultlab_cli.compose.volumes import build_manifest
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.secrets import COPY_SECRET
@@ -261,7 +261,8 @@ class Startup:
     def _find_failure(self, name: str, pod: Document) -> Failure | None:
         """Examines the containers of a pod that is not up."""
         workloads = self.translation.workloads
-        awaited = workloads.keys() & self.translation.project.services[name].get("depends_on", ())
+        service = self.translation.project.services[name]
+        awaited = workloads.keys() & service.get("depends_on", ())
         if name not in self._stores:
             awaited |= self._stores
         unprobed = any(workloads[other]["kind"] != "Job" and not self._has_probe(other) for other in awaited)
@@ -273,6 +274,8 @@ class Startup:
             is_waiting=any(self.exits.get(other, 0) < 2 for other in awaited & unready),
             may_be_waiting=unprobed or bool(unready - self._backing_off),
             awaits_setup=bool(self._setup) and self._may_set_up_early,
+            is_store=name in self._stores,
+            start_period_s=parse_seconds(service.get("healthcheck", {}).get("start_period", "")),
         )
         status = pod.get("status", {})
         unfinished = [init for init in status.get("initContainerStatuses", ()) if not init.get("ready")]

@@ -29,15 +29,21 @@ _RELOADER: Final = re.compile(r"Started reloader|with StatReloader|Restarting wi
 _RELOADER_WAITS: Final = re.compile(r"app crashed - waiting|Waiting for file changes before restarting")
 _WORKER_DIED: Final = re.compile(r"Child process \[\d*\] died")
 _FRAME: Final = re.compile(r'\s+File ".*", line \d')
+_LATE_FRAME: Final = re.compile(r"\s+at .*(:\d+|\))( \{)?$")
+PROMPT: Final = re.compile(r'Type "\.?help".* for more information')
+"""The greeting of Node or Python without a program."""
 _GOES_ON: Final = re.compile(r"\b(INFO|DEBUG)\b|[Rr]etry")
 _ERROR: Final = re.compile(r"(?i:error|exception|fatal|panic)\w*\]?:")
 
 
-def drop_shutdown(log: list[str]) -> list[str]:
-    """Returns a log up to the error of Gunicorn's first worker, which the master's traceback would hide."""
+def drop_noise(log: list[str]) -> list[str]:
+    """Returns a log without what follows an error and would hide it.
+
+    That is the stack of Node or Java, and the traceback of Gunicorn's master after its first worker's.
+    """
     if any("Worker failed to boot" in line for line in log):
         return list(takewhile(lambda line: "Worker exiting" not in line, log))
-    return log
+    return [line for line in log if not _LATE_FRAME.match(line)]
 
 
 def lacks_code(log: Sequence[str]) -> bool:

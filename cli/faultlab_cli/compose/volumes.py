@@ -72,6 +72,15 @@ class Volumes:
             mounts.setdefault(entry.partition(":")[0], {"type": "tmpfs"})
         if folder := find_data_folder(service):
             mounts.setdefault(posixpath.normpath(folder), {"type": "volume"})
+        for target, mount in list(mounts.items()):
+            is_writable_copy = self._on_cluster and mount["type"] == "bind" and not mount.get("read_only")
+            if is_writable_copy and os.path.isfile(f"{mount['source']}/package.json"):
+                # The host's packages are never copied, so the image's take their place.
+                packages = {
+                    "type": "volume",
+                    "source": f"packages:{os.path.relpath(mount['source'], self._project.root)}",
+                }
+                mounts.setdefault(f"{target}/node_modules", packages)
         bound = tuple(f"{target}/" for target, mount in mounts.items() if mount["type"] == "bind")
         from_image = {}
         for target, mount in sorted(mounts.items()):

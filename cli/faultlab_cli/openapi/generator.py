@@ -204,8 +204,8 @@ class LoadGenerator:
             status = service.fetch("/")[1].status_code
         left_out = list(map(escape_to_one_line, describe_left_out(trial.left_out)))
         advice = (
-            "Name a page as in --path /api/notes/, or the API's document with --openapi, or pass a load with "
-            "--locustfile"
+            "Name a page as in --path /api/notes/, a write as in --send 'POST /tasks size=1', or the API's "
+            "document with --openapi, or pass a load with --locustfile"
         )
         if not trial.pages:
             problem = f"GET / answers {status or 'nothing'}, and no other page that was tried works. {advice}"

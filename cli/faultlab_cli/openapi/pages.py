@@ -75,7 +75,7 @@ class PageTrial:
         options = self._options
         if options.allows_writes and options.is_copy:
             return ["It also submits their forms, except those that end a session or remove data."]
-        return [f"It submits the form for {action}." for action in options.actions]
+        return [f"It sends {action}." for action in options.actions]
 
     def run(self, service: Service) -> None:
         """Fills `pages`, `forms`, `login`, `refused_login`, `left_out` and `server_errors`."""
@@ -97,6 +97,13 @@ class PageTrial:
         common = [path for path in self._crawl(browser) if path in pages]
         self.pages = [path for path in common if self.fastest_s[f"GET {path}"] < SLOW_S] or common
         self.left_out |= {f"GET {path}": Reason.SLOW for path in common if path not in self.pages}
+        for action in self._options.actions:
+            path, _, body = action.removeprefix("POST ").partition(" ")
+            if body and self.pages and self._service.resolve_link("/", path) == path:
+                forms.append(Form(self.pages[0], path, body=body))
+            # A form has no placeholders for ids, because any id on a page may belong to somebody's object.
+            elif action not in [form.name for form in forms]:
+                self.left_out[f"POST {path}"] = Reason.NO_FORM
         for form in forms:
             if form.page not in common or is_sign_up(form):
                 continue
@@ -105,9 +112,6 @@ class PageTrial:
                     self.forms.append(self._repeat(browser, form))
                 elif not (self.login or self.refused_login):
                     self.refused_login = self._repeat(browser, form)
-        # A form has no placeholders for ids, because any id on a page may belong to somebody's object.
-        for name in set(self._options.actions).difference(form.name for form in forms):
-            self.left_out[name] = Reason.NO_FORM
 
     def _request(self, method: str, path: str, _status: int, **options: Any) -> httpx.Response:
         """Sends a request unless the time is over, and notes its latency or its 5xx."""

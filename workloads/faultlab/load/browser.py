@@ -23,6 +23,7 @@ _PIXEL: Final = base64.b64decode(
     "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg=="
 )
 """A PNG file, which suits fields for images and fields for any file."""
+_URL_ENCODED: Final = "application/x-www-form-urlencoded"
 _COOKIE: Final = re.compile(r"(?:^|, )([^=;,\s]+)=([^;,]*)")
 """A cookie in Set-Cookie headers that the client has joined with commas."""
 
@@ -36,6 +37,7 @@ class Form(NamedTuple):
     values: Mapping[str, str] = {}  # With the placeholders of `api_calls.Call`.
     files: Sequence[str] = ()  # The fields that get a small image.
     status: int = 200  # That of a response without faults.
+    body: str = ""  # Replaces the page's form, for a POST that a script would send. JSON, or as in a=1&b=2.
 
     @property
     def name(self) -> str:
@@ -144,11 +146,15 @@ class Browser:
 
     def submit(self, form: Form, unique: str = "") -> Any:
         """Gets the form's page, and returns the response to the form. Raises LookupError if it is gone."""
+        unique = unique or f"fl{uuid4().hex[:10]}"
+        if form.body:
+            headers = {"Content-Type": "application/json" if form.body[0] in "{[" else _URL_ENCODED}
+            data = self.account.fill(form.body, unique).encode()
+            return self._send("POST", form.action, form.status, headers, data=data)
         page = self.get(form.page)
         shown = find_form(form, page.text) if page.status_code == 200 else None
         if shown is None:
             raise LookupError(f"{form.page} does not show the form")
-        unique = unique or f"fl{uuid4().hex[:10]}"
         fields: dict[str, Any] = shown.defaults | self.account.fill(dict(form.values), unique)
         fields.pop("", None)  # A field without a name is not sent.
         if form.files:
@@ -158,7 +164,7 @@ class Browser:
             body, content_type = encode_multipart_formdata(fields)
         else:
             body = urlencode(fields).encode()
-            content_type = "application/x-www-form-urlencoded"
+            content_type = _URL_ENCODED
         headers = {"Content-Type": content_type}
         if host := self._headers.get("Host"):  # Some frameworks check these in place of a CSRF token.
             headers |= {"Origin": f"http://{host}", "Referer": f"http://{host}{form.page}"}

@@ -93,7 +93,8 @@ class Cluster(kube.Kube):
             "conditions": [{"type": "Ready", "status": str(is_ready)}],
             "containerStatuses": [container],
         }
-        return [{"metadata": {"name": name, "uid": name}, "status": status}]
+        spec = self.specs[name].get("template", {}).get("spec", self.specs[name])
+        return [{"metadata": {"name": name, "uid": name}, "spec": spec, "status": status}]
 
     def run_script(self, pod: dict, script: str, _timeout_s: float) -> Outcome:
         """Knows `migrate`, after which no service exits, and `fail`. Any other script prints a migration."""
@@ -219,6 +220,21 @@ def test_several_http_services_need_a_choice(cluster: Cluster) -> None:
     assert [search.service for search in cluster.searches] == ["admin-published:5678"]
 
 
+@pytest.mark.parametrize("command", ["celery -A shop flower --port=5555", "rq-dashboard -p 5678"])
+def test_a_queues_dashboard_in_the_applications_image_gets_no_load(cluster: Cluster, command: str) -> None:
+    find(web=WEB, monitor=WEB | {"command": command.split()})
+    assert cluster.searches[0].service == "web-published:5678"
+
+
+@pytest.mark.usefixtures("cluster")
+def test_the_profiles_are_named_if_every_service_has_one(monkeypatch) -> None:
+    script = 'case "$*" in *--profiles) echo dev; echo test;; *) cat compose.yaml; esac'
+    monkeypatch.setattr(project, "_find_compose", lambda _: ["sh", "-c", script])
+    error = find()
+    assert "dev, test" in error
+    assert "COMPOSE_PROFILES=dev" in error
+
+
 def test_a_failed_start_shows_the_masked_log_and_leaves_nothing(cluster: Cluster) -> None:
     cluster.restarts["web"] = 0
     cluster.logs["web"] = "cannot use canary123\x07"
@@ -230,13 +246,50 @@ def test_a_failed_start_shows_the_masked_log_and_leaves_nothing(cluster: Cluster
 
 @pytest.mark.parametrize(
     ("log", "restarts"),
-    [("sh: 1: uv: not found", 1), ("KeyError: 'MODE'", 3), ("sh: tput: not found\nConnection refused", 4)],
+    [("sh: 1: uv: not found", 1), ("KeyError: 'MODE'", 3), ("sh: tput: not found\nConnection refused", 3)],
 )
 def test_the_plainer_the_cause_the_sooner_a_start_fails(cluster: Cluster, log: str, restarts: int) -> None:
     cluster.restarts["web"] = 0
     cluster.logs["web"] = log
     assert "web keeps exiting" in find(web=WEB)
     assert cluster.restarts["web"] == restarts
+
+
+def test_a_refused_connection_gets_a_second_try_after_the_store_is_ready(cluster: Cluster) -> None:
+    cluster.restarts["web"] = 0
+    cluster.delays["db"] = 2
+    cluster.logs["web"] = "Connection refused"
+    assert "web keeps exiting" in find(web=WEB, db={"image": "postgres"})
+    assert cluster.restarts["web"] == 4
+
+
+def test_a_long_stack_does_not_hide_the_error_before_it(cluster: Cluster) -> None:
+    cluster.restarts["web"] = 0
+    cluster.logs["web"] = (
+        "Error: Cannot find module 'jar'\n" + "    at load (node:internal/loader:9:1)\n" * 20
+    )
+    assert "Cannot find module 'jar'" in find(web=WEB)
+    assert cluster.restarts["web"] == 1
+
+
+@pytest.mark.parametrize(
+    ("warning", "start_period", "stops"),
+    [
+        ("Readiness probe failed: status 503", "0s", True),
+        ("Readiness probe failed: status 503", "1h", False),
+        ("Readiness probe failed: Connection refused", "0s", False),
+        ("0/3 nodes have the claim", "0s", False),
+    ],
+)
+def test_a_failing_health_check_stops_the_start_unless_the_service_may_be_slow(
+    cluster: Cluster, monkeypatch, warning: str, start_period: str, stops: bool
+) -> None:
+    monkeypatch.setattr(failures, "QUIET_S", -1)
+    monkeypatch.setattr(Pods, "list_warnings", lambda *_: [warning])
+    cluster.delays["web"] = 20
+    check = {"test": ["CMD", "check"], "start_period": start_period, "retries": 100}
+    output = find(web=WEB | {"healthcheck": check})
+    assert warning in output if stops else cluster.searches
 
 
 def test_services_that_keep_exiting_do_not_excuse_each_other(cluster: Cluster) -> None:
@@ -262,6 +315,7 @@ RELOADER = 'INFO: Started reloader process\nTraceback (most recent call last):\n
         (RELOADER + "ModuleNotFoundError: No module named 'jar'", "has crashed", 0),
         (RELOADER + "ConnectionRefusedError", "has crashed", 1),
         (RELOADER + "ConnectionRefusedError\nRetrying in 30 s", None, 0),
+        ('Welcome to Node.js.\nType ".help" for more information.\n> ', "runs only an interactive prompt", 0),
         ("entrypoint.sh: 2: tput: not found", None, 0),
         ("Waiting for the database\n" * 50, None, 0),
     ],

@@ -52,6 +52,12 @@ def test_a_volume_gets_the_first_image_that_has_files_for_it(tmp_path: Path) -> 
     assert (tmp_path / "1/content").stat().st_mode & 0o777 == 0o700
 
 
+def test_a_mounted_node_project_gets_the_images_packages(tmp_path: Path) -> None:
+    (tmp_path / "package.json").write_text("{}")
+    pod = get_pod(translate(tmp_path, web=bind(tmp_path, "/app")))
+    assert pod["initContainers"][-1]["command"][-1] == "/app/node_modules"
+
+
 def test_nocopy_leaves_a_volume_empty(tmp_path: Path) -> None:
     assert list_init_containers(translate(tmp_path, web=mount("static", nocopy=True))) == []
 

@@ -80,5 +80,5 @@ def test_only_a_skipped_step_that_explains_the_log_is_named(line: str, blamed: l
 
 def test_the_error_of_a_gunicorn_worker_is_not_hidden_by_the_masters() -> None:
     log = ["ImportError: cannot import name 'quote'", "[INFO] Worker exiting", *["  frame"] * 30]
-    assert symptoms.lacks_code(symptoms.drop_shutdown([*log, "HaltServer 'Worker failed to boot.'"]))
-    assert symptoms.drop_shutdown(log) == log
+    assert symptoms.lacks_code(symptoms.drop_noise([*log, "HaltServer 'Worker failed to boot.'"]))
+    assert symptoms.drop_noise(log) == log

@@ -255,6 +255,12 @@ def test_a_python_module_is_no_host(tmp_path: Path, argument: str, count: int) -
     assert len(translate(tmp_path, web=web).outside_references) == count
 
 
+@pytest.mark.parametrize(("code", "count"), [("", 0), ('URL = """https://pay.invalid"""', 1)])
+def test_a_link_in_a_modules_docstring_is_no_outside_host(tmp_path: Path, code: str, count: int) -> None:
+    (tmp_path / "settings.py").write_text(f'"""\nSee\nhttps://docs.invalid/\n"""\n{code}')
+    assert len(translate(tmp_path, web=bind(tmp_path)).outside_references) == count
+
+
 def test_a_mounted_log_is_no_configuration(tmp_path: Path) -> None:
     log = tmp_path / "access.log"
     log.write_text("192.0.2.5 - GET /\n")

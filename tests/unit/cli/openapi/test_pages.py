@@ -83,6 +83,16 @@ def test_forms_need_permission_and_a_copy(change):
     assert trial.left_out["POST /signup"] in (Reason.WRITE, Reason.ACTION)
 
 
+@pytest.mark.parametrize("body", ["size=1&name={unique}", '{"name": "{unique}"}'])
+def test_send_with_a_body_needs_no_form(body):
+    site = with_form("", "/other")
+    site.posts["/tasks"] = (202, "")
+    trial = run_trial(site, actions=[f"POST /tasks {body}", "POST //other.invalid/tasks a=1"])
+    assert Form("/", "/tasks", status=202, body=body) in trial.forms
+    assert trial.left_out == {"POST //other.invalid/tasks": Reason.NO_FORM}
+    assert ascii(body) in render_pages(trial, COPY)
+
+
 def test_send_names_a_form_outside_a_copy():
     actions = ["POST /notes", "POST /typo"]
     trial = run_trial(with_form("<input name=a>"), is_copy=False, is_isolated=False, actions=actions)
