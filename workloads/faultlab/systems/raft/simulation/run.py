@@ -118,11 +118,13 @@ class RaftRun:
         self.sim.loop.after(self._options.election_ns, self._pool.start)
 
     def _recover(self) -> None:
-        """Ends the plan's faults, and runs the recovery phase, without transactions in a rollout."""
+        """Ends the plan's faults, and runs the recovery phase, without transactions if they may be refused."""
         self._faults.end_all()
-        if self._options.rollout:
-            # A member that was never restarted still runs the older version, and keeps the version gate
-            # closed.
+        # A member that was never restarted in a rollout still runs the older version, and keeps the version
+        # gate closed. So can a member that stays unreachable, until the first transaction is in the log.
+        if self._options.rollout or not any(
+            process.node.gate.is_open for process in self.sim.list_processes()
+        ):
             self._pool.transactions = 0.0
         self.recovery.run()
 

@@ -181,3 +181,8 @@ def test_a_voter_with_a_long_timeout_gets_its_turn_beside_a_deaf_candidate(seed:
 @pytest.mark.slow
 def test_no_disk_is_wiped_that_a_stopped_members_configuration_needs() -> None:
     assert simulate(830015557).violation is None
+
+
+@pytest.mark.slow
+def test_clients_do_not_spend_the_recovery_on_transactions_that_the_version_gate_refuses() -> None:
+    assert simulate(870001442).violation is None
