@@ -118,7 +118,7 @@ class RaftRun:
         self.sim.loop.after(self._options.election_ns, self._pool.start)
 
     def _recover(self) -> None:
-        """Ends the plan's faults, and runs the recovery phase, without transactions if they may be refused."""
+        """Ends the plan's faults, and runs the recovery, without transactions if they may be refused."""
         self._faults.end_all()
         # A member that was never restarted in a rollout still runs the older version, and keeps the version
         # gate closed. So can a member that stays unreachable, until the first transaction is in the log.
