@@ -17,6 +17,10 @@ _STALLED: Final = Explanation(
     "Once a fault has ended, every workload must do its work again, even if no response depends on it.",
     "Reconnect, and discard a connection or a session after an error. Or exit, so that it is restarted.",
 )
+_UNSETTLED: Final = Explanation(
+    "Work that the service has accepted must finish, or report that it failed.",
+    "Store a job together with its object, acknowledge it only once it is done, and retry it after an error.",
+)
 _BY_CHECK: Final[Mapping[str, Explanation]] = {
     "audit": Explanation(
         "Your audit must hold after any fault.",
@@ -88,6 +92,8 @@ def explain(
         explanation = shape.explanation or (explanation if violation.part else _OF_OTHER_BOUND)
     elif check == "audit" and any(found.check in AFTERMATH_CHECKS for found in observation.violations):
         explanation = _STALLED  # What the audit misses may not be lost, but waiting for a worker.
+    elif violation.is_unsettled:
+        explanation = _UNSETTLED
     elif check == "recovered" and observation.ends_logged_out and (experiment.killed or experiment.wait_s):
         explanation = _LOGGED_OUT
     elif check == "recovered":

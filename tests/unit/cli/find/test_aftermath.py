@@ -69,3 +69,9 @@ def test_without_logs_errors_are_not_checked_and_the_gap_is_named(tmp_path, with
 def test_an_audit_that_fails_for_a_stalled_worker_gets_its_remedy(tmp_path, checks, word):
     lab = Lab(tmp_path, lambda spec: fail(*checks) if spec["timeline"] else WORKING)
     assert word in lab.search(make_shop(is_created_per_run=True), 100).findings[0].remedy
+
+
+def test_unfinished_work_beside_a_working_worker_is_blamed_on_a_lost_job(tmp_path):
+    unsettled = replace(fail("audit"), violations=[fail("audit").violations[0]._replace(is_unsettled=True)])
+    lab = Lab(tmp_path, lambda spec: unsettled if spec["timeline"] else WORKING)
+    assert "job" in lab.search(make_shop(is_created_per_run=True), 100).findings[0].remedy
