@@ -40,7 +40,7 @@ class Aftermath(msgspec.Struct, frozen=True, rename="camel"):
     """The time from the last heal, or from the warm-up's end in a run without faults, to `end_ns`."""
 
     load_ns: int
-    """When the load began."""
+    """When the load had its first response, after its setup."""
     onset_ns: int | None
     """When the first fault began; None without one."""
     healed_ns: int

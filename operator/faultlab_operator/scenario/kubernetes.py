@@ -145,7 +145,7 @@ class KubernetesEnvironment:
                 scenario.spec, progress, load.status, self._services.clock.now()
             ),
             looks_recovered=looks_healthy and load.is_request_load and not unready,
-            draining=run.awaits_aftermath(progress, records, unready) or run.awaits_drain(),
+            draining=run.awaits_aftermath(progress, records, load.status, unready) or run.awaits_drain(),
             awaits_head_start=run.traffic.needs_head_start,
             awaits_hooks=any(hook.blocks_load for hook in run.hooks),
             awaits_background_traffic=scenario.status.phase == "Check"

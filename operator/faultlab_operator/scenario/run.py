@@ -410,14 +410,18 @@ class OngoingRun:
         return waits
 
     def awaits_aftermath(
-        self, progress: Progress, faults: Iterable[FaultRecord], unready: Iterable[UnreadyContainer]
+        self,
+        progress: Progress,
+        faults: Iterable[FaultRecord],
+        load: LoadStatus | None,
+        unready: Iterable[UnreadyContainer],
     ) -> bool:
         """Returns whether `workResumes` or `errorsStop` needs the run to settle for longer."""
         is_unstable = any(container.state != "standby" for container in unready)
         if healed := progress.started_at("Settle"):
             now = self._services.clock.now()
             is_unstable |= any(describe_instability(pod, healed, now) for pod in self._list_external_pods())
-        return self._aftermath.observe(progress, faults, self.load_started_at, is_unstable=is_unstable)
+        return self._aftermath.observe(progress, faults, load, is_unstable=is_unstable)
 
     def _report(self, message: str) -> None:
         """Records a progress message of the judge as an event of the run."""

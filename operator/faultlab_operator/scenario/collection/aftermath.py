@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
+from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.diagnosis.new_errors import count_lasting_errors
@@ -35,21 +36,24 @@ class AftermathWatcher:
         self.record: Aftermath | None = None
 
     def observe(
-        self, progress: Progress, faults: Iterable[FaultRecord], load_at: str | None, *, is_unstable: bool
+        self, progress: Progress, faults: Iterable[FaultRecord], load: LoadStatus | None, *, is_unstable: bool
     ) -> bool:
         """Starts or stops watching, and returns whether the run must go on. Call it on every reconcile.
 
-        `load_at` is when the load began, and `is_unstable` says that a pod is unready or has just restarted.
+        `is_unstable` says that a pod is unready or has just restarted.
         """
-        if progress.phase != "Settle" or not (self._entries and load_at):
+        if progress.phase != "Settle" or not self._entries:
             self.close()
             return False
         self._has_unstable_pods = is_unstable
-        if self._task is None:
+        if self._task is None and load and load.running_since_monotonic_ns:
+            # Until the users send requests, nothing shows which errors these cause.
+            running_ns = min(load.monotonic_ns - load.running_since_monotonic_ns, load.since_setup_ns)
+            load_ns = parse_wall_ns(load.wall_time) - running_ns
             onset_ns = min((parse_wall_ns(fault.onset) for fault in faults if fault.onset), default=None)
             healed_ns = parse_wall_ns(progress.phases[-1].started_at)
-            self._task = asyncio.create_task(self._watch(parse_wall_ns(load_at), onset_ns, healed_ns))
-        return self._is_pending and not self._task.done()
+            self._task = asyncio.create_task(self._watch(load_ns, onset_ns, healed_ns))
+        return self._is_pending and self._task is not None and not self._task.done()
 
     def close(self) -> None:
         """Stops watching. The latest measurement stays in `record`."""

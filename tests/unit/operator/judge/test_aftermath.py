@@ -28,7 +28,7 @@ from faultlab_operator.scenario.collection import aftermath
 from faultlab_operator.scenario.environment import Progress
 
 from tests.support.sentences import assert_mentions
-from tests.unit.operator.judge.sample import START, S
+from tests.unit.operator.judge.sample import START, S, at
 from tests.unit.operator.judge.service_run import OK, service_run
 from tests.unit.operator.judge.short_run import judged
 
@@ -53,7 +53,16 @@ def play(monkeypatch, tmp_path):
     """Returns a function that plays a run, and returns its verdict and the second at which it ended."""
 
     async def play(
-        rate=None, lines=(), expect=BOTH, *, size=100, timeout_s=200, is_cut=False, unstable=False, **record
+        rate=None,
+        lines=(),
+        expect=BOTH,
+        *,
+        size=100,
+        timeout_s=200,
+        is_cut=False,
+        unstable=False,
+        setup_s=0,
+        **record,
     ):
         run, traces, second = service_run(lambda *_: OK, expect), Traces(), 0
         run.change(**record)
@@ -71,13 +80,19 @@ def play(monkeypatch, tmp_path):
         def read_logs():
             cut = (22, second - 2) if is_cut else (0, 0)
             kept = [line for line in sorted(lines) if line[0] < second and not cut[0] <= line[0] < cut[1]]
-            read = (LogLine(START + round(at * S), text, cut_before=at == cut[1]) for at, text in kept)
+            read = (LogLine(START + round(when * S), text, cut_before=when == cut[1]) for when, text in kept)
             return [ContainerLog("worker-0", "main", lines=tuple(read), workload="worker")] if kept else []
 
         monkeypatch.setattr(aftermath, "time", SimpleNamespace(time_ns=advance))
         monkeypatch.setattr(aftermath, "INTERVAL_S", 0)
         watcher = aftermath.AftermathWatcher(run.record.scenario_spec.expect, traces, read_logs)
-        settling = Progress("Settle", run.record.phases[:-1]), run.record.faults, run.record.load_started_at
+        load = SimpleNamespace(
+            wall_time=at(HEAL_S * S),
+            monotonic_ns=(HEAL_S + 1) * S,
+            running_since_monotonic_ns=S,
+            since_setup_ns=(HEAL_S - setup_s) * S,
+        )
+        settling = Progress("Settle", run.record.phases[:-1]), run.record.faults, load
         while True:
             waits = watcher.observe(*settling, is_unstable=unstable)
             ended_s = (watcher.record.end_ns - START) // S if watcher.record else 0
@@ -146,6 +161,10 @@ SOUND = {
     "a cache that is warm after the heal": {"rate": lambda second: outage(HEAL_S)(second) * (second < 25)},
     "a periodic job": {"rate": lambda second: 500 * (second % 120 == 8)},
     "a periodic error that the time before the fault missed": {"lines": logged(BROKEN, 10.1, period_s=10.2)},
+    "an error that the time after a long setup missed": {
+        "lines": logged(BROKEN, 11, period_s=4),
+        "setup_s": 7,
+    },
     "an error that was always logged": {"lines": logged(BROKEN, 3)},
     **{f"a noisy log with seed {seed}": {"lines": list_noise(seed)} for seed in range(3)},
 }
