@@ -1,7 +1,6 @@
 """Runs one experiment until it is decided, and records its result. Every verdict is the judge's.
 
-A failure in a short run is a suspect, which a run with full periods confirms before any other fault. Only a
-suspected leak waits, because it is most often a pool that grows once.
+A failure in a short run is a suspect, which a run with full periods confirms before any other fault.
 """
 
 from collections.abc import Callable
@@ -59,16 +58,13 @@ class Examiner:
         self.results: dict[Experiment, ExperimentResult] = {}
         """The planned experiments in their order. Only this class changes a result once it is here."""
         self._run_in_full: set[Experiment] = set()
-        self._leaks: dict[Experiment, Trial] = {}
-        """The trial that decides each suspected leak."""
 
     def examine(self, experiment: Experiment, *, in_full: bool = False) -> None:
         """Runs an experiment and confirms its failure, unless it may not run or lacks the time."""
         result = self.results[experiment]
         full = self._build_trial(experiment)
         trial = full if in_full else self._builder.shorten(full, experiment, self._session.control)
-        reserved_s = self._estimate_reserve_s(experiment)
-        if not self._session.fits(trial, reserved_s):
+        if not self._session.fits(trial):
             return
         self._repairs.restore()
         # An earlier run may have left new data.
@@ -77,14 +73,14 @@ class Examiner:
             if result.outcome == "notTried":
                 result.reason = reason
                 result.permitted = not refusal
-        elif self._session.fits(trial, reserved_s):
+        elif self._session.fits(trial):
             self._run(experiment, trial, full)
 
     def examine_in_full(self, *, only_suspects: bool) -> None:
         """Gives a run with full periods to each experiment that a short run or an earlier call left open."""
         for experiment, result in self.results.items():
             is_open = not (only_suspects or result.is_decided or result.outcome == "notTried")
-            if (result.suspicion or is_open) and experiment not in {*self._run_in_full, *self._leaks}:
+            if (result.suspicion or is_open) and experiment not in self._run_in_full:
                 self.examine(experiment, in_full=True)
 
     def explain_skip(self, experiment: Experiment) -> str:
@@ -100,22 +96,6 @@ class Examiner:
         if latest := self._session.last_screened:
             self._repairs.doubt_health()
             self._check_for_damage(latest)
-
-    def decide_leaks(self) -> None:
-        """Repeats each fault under which a resource grew."""
-        while self._leaks:
-            experiment = next(iter(self._leaks))
-            run = self._confirm(experiment, self._leaks.pop(experiment), "leak")
-            self._run_in_full.add(experiment)  # A plain run could not rule out the leak.
-            if run and run.has_passed and self.results[experiment].outcome == "survived":
-                self.results[experiment].suspicion = None
-
-    def _estimate_reserve_s(self, experiment: Experiment) -> float:
-        """Returns the time that the experiment has to leave for the suspected leaks."""
-        tried = {result.shape for result in self.results.values() if result.outcome != "notTried"}
-        if experiment.shape.name not in tried:  # A new shape is likelier to fail than a growth to be a leak.
-            return 0.0
-        return 1.1 * sum(map(self._session.estimate_s, self._leaks.values()))
 
     def _run(self, experiment: Experiment, trial: Trial, full: Trial) -> None:
         """Runs the trial, and follows up on what it shows. `full` is the same trial with full periods."""
@@ -139,10 +119,11 @@ class Examiner:
             result.suspicion = "the system was slow to recover, and no longer run showed whether it does"
             self._decide(run, replace(full, recovery_s=RECOVERY_S + experiment.start_s), label="recovery")
         elif run.has_passed:
-            self._suspect_leak(run)
             if was_suspect:  # Its damage may have shown only in a later run.
                 self._repairs.doubt_health()
             self._check_for_damage(experiment)
+            if not result.suspicion:
+                self._examine_growth(run)
         else:
             if predecessor and (observation.shows_damage or observation.starts_failing):
                 self._suspect_damage(predecessor)
@@ -237,8 +218,8 @@ class Examiner:
             result.open_checks = []
             result.reason = f"its run passed, but {result.suspicion}"
 
-    def _suspect_leak(self, run: Run) -> None:
-        """Makes a suspect of a resource that grew under one short fault, without a kill or a spike."""
+    def _examine_growth(self, run: Run) -> None:
+        """Repeats a plain fault under which a resource grew. That is a leak only if it grows each time."""
         experiment, trial, observation = run
         is_plain = experiment.build_shorter and not (experiment.killed or experiment.shape.has_spike)
         # In a short run, a store is still growing with the pools of its callers.
@@ -246,9 +227,12 @@ class Examiner:
         growths = [growth for growth in observation.growths if growth.workload not in stores]
         if growths and is_plain and self._subject.is_service and len(trial.timeline) == 1:
             workloads = join_names(sorted({growth.workload for growth in growths}))
-            suspicion = f"the resource usage of {workloads} grew, and a leak was not ruled out"
-            self.results[experiment].suspicion = suspicion
-            self._leaks[experiment] = build_leak_trial(trial, growths)
+            result = self.results[experiment]
+            result.suspicion = f"the resource usage of {workloads} grew, and a leak was not ruled out"
+            self._run_in_full.add(experiment)  # A plain run could not rule it out.
+            repeated = self._confirm(experiment, build_leak_trial(trial, growths), "leak")
+            if repeated and repeated.has_passed:
+                result.suspicion = None
 
     def _record_failure(self, failure: Run) -> None:
         """Marks the experiment as failed, with the finding that has its worst violation."""

@@ -59,14 +59,11 @@ class Findings:
     def find_contained(self, experiment: Experiment) -> Finding | None:
         """Returns a finding whose faults are all among the experiment's, which would therefore fail too."""
         for known in self._known:
+            if known.trial.has_spike and not experiment.shape.has_spike:
+                continue
             # Two shapes can have the same faults at different times.
             is_comparable = len(known.trial.timeline) == 1 or experiment.shape is PAIR
-            needs_spike = known.trial.has_spike and not experiment.shape.has_spike
-            if (
-                is_comparable
-                and not needs_spike
-                and contains_faults(experiment.timeline, known.trial.timeline)
-            ):
+            if is_comparable and contains_faults(experiment.timeline, known.trial.timeline):
                 return known.finding
         return None
 
@@ -188,7 +185,7 @@ class Findings:
 
     def _shrink(self, known: _Known) -> None:
         """Drops from a finding's reproducer the faults that its failure does not need."""
-        finding = known.finding
+        number = known.finding.number
         trial = known.trial
         is_decided = True
         passed: set[tuple[int, ...]] = set()
@@ -199,8 +196,8 @@ class Findings:
             if tuple(kept) in passed or set(kept) <= known.experiment.preparations:
                 return False
             smaller = trial.select_faults(kept)
-            purpose = f"Shrink finding {finding.number}: {smaller.title}"
-            run = self._repairs.repeat(known.experiment, smaller, f"shrink-{finding.number}", purpose)
+            purpose = f"Shrink finding {number}: {smaller.title}"
+            run = self._repairs.repeat(known.experiment, smaller, f"shrink-{number}", purpose)
             if run and _find_again(known.violation, run.observation):
                 self._adopt(known, run)
                 return True
@@ -211,7 +208,7 @@ class Findings:
 
         shrink_list(list(range(len(trial.timeline))), fails, MAX_SHRINK_ATTEMPTS)
         has_attempts_left = len(passed) + len(trial.timeline) < MAX_SHRINK_ATTEMPTS
-        finding.minimal = len(known.trial.timeline) <= 1 or (is_decided and has_attempts_left)
+        known.finding.minimal = len(known.trial.timeline) <= 1 or (is_decided and has_attempts_left)
 
     def _adopt(self, known: _Known, failure: Run) -> None:
         """Makes a failed trial the finding's reproducer, and writes its file."""

@@ -6,12 +6,11 @@ Either the pause outlasts the lease, or the servers get a reason to forget the l
 
 from typing import Final
 
-from faultlab_cli.cluster.kube import Document
 from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import build_timeline
 from faultlab_operator.faults.shapes import SHAPES, Aim, Explanation, Shape, Step
-from faultlab_operator.systems.locks import MUTUAL_EXCLUSION, STALE_WRITES_REFUSED
+from faultlab_operator.systems.locks import STALE_WRITES_REFUSED
 from faultlab_operator.systems.locks.members import HOLDER, get_locker_names, list_server_names
 from faultlab_operator.systems.locks.resource import Backend, LockComparisonSpec
 
@@ -39,14 +38,6 @@ NEXT_HOLDER_WAIT_S: Final = 15
 """How much longer a pause may last on a busy machine, until another client has the lock."""
 VALID_SHARE: Final = 0.75
 """The share of the lease for which a holder is paused if its write must still be in time."""
-
-
-def list_lock_expectations(_subject: Subject) -> list[Document]:
-    """Returns what is expected of every run. Checks that need a load, such as `restarts`, cannot be added.
-
-    The judge checks the other invariants unasked. Naming one makes a run Inconclusive unless it tests it.
-    """
-    return [{"check": MUTUAL_EXCLUSION}]
 
 
 def list_lock_experiments(subject: Subject) -> list[Experiment]:

@@ -7,7 +7,7 @@ to smaller reproducers, to the survived faults at full length, and to pairs.
 import contextlib
 import math
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final
 
@@ -108,13 +108,13 @@ class Search:
             if not any(found.check == violation.check for found in self._results.findings):
                 self._findings.report(failure, violation)
             with contextlib.suppress(OutOfTime):
-                self._conclude()
+                self._findings.refine()
             raise Stopped("the system fails without any fault, so faults would show nothing new")
         raise Stopped(f"the run without faults did not pass: {'; '.join(control.reasons)}")
 
     def _run_control(self, trial: Trial, purpose: str = "") -> Observation:
         """Runs the trial without faults, and repeats it with a changed load if the system cannot keep up."""
-        control = self._session.run(trial, "control", purpose=purpose)
+        control = self._session.run(trial, "control", purpose)
         while (control.rate_limited or control.has_unsettled_work) and (
             subject := self._reduce_load(control)
         ):
@@ -169,46 +169,35 @@ class Search:
         with contextlib.suppress(OutOfTime):
             self._screen()
             self._examiner.examine_in_full(only_suspects=False)
-            self._conclude()
+            self._findings.refine()
             for experiment, result in self._outcomes.items():
                 if result.outcome == "survived" and result.shortened and self._subject.is_service:
                     self._examiner.examine(experiment, in_full=True)
-                    self._conclude()
+                    self._findings.refine()
             for pair in self._draw_pairs():
                 self._outcomes[pair] = pair.to_result()
                 self._results.experiments.append(self._outcomes[pair])
                 self._examiner.examine(pair, in_full=True)
-                self._conclude()
+                self._findings.refine()
         if not self._subject.is_copy:
             self._repairs.restore()
 
     def _screen(self) -> None:
         """Gives each untried fault a short run, and each suspect a full one before the next fault."""
-        # The second pass gets the time that was reserved for suspected leaks, and that they did not need.
-        for _ in range(2):
-            for experiment, result in self._outcomes.items():
-                self._examiner.examine_in_full(only_suspects=True)
-                if result.outcome == "notTried":
+        for experiment, result in self._outcomes.items():
+            self._examiner.examine_in_full(only_suspects=True)
+            if result.outcome == "notTried":
+                self._examiner.examine(experiment)
+                is_open = result.run and not (result.is_decided or result.suspicion)
+                # A fast failure may be all that a link gets, and its later faults build on it.
+                if is_open and experiment.shape.symptom == "errors":
                     self._examiner.examine(experiment)
-                    # A fast failure may be all that a link gets, and its later faults build on it.
-                    if (
-                        experiment.shape.symptom == "errors"
-                        and result.run
-                        and not (result.is_decided or result.suspicion)
-                    ):
-                        self._examiner.examine(experiment)
-                if experiment.shape is WRITTEN:
-                    if result.outcome == "notTried":
-                        reason = result.reason or "it does not fit into the budget: raise --budget"
-                        raise Stopped(f"the scenario's own timeline was not run, because {reason}")
-                    self._conclude()
-            self._examiner.check_for_late_damage()
-            self._examiner.decide_leaks()
-
-    def _conclude(self) -> None:
-        """Decides the suspected leaks, and shrinks and repeats the new findings."""
-        self._examiner.decide_leaks()
-        self._findings.refine()
+            if experiment.shape is WRITTEN:
+                if result.outcome == "notTried":
+                    reason = result.reason or "it does not fit into the budget: raise --budget"
+                    raise Stopped(f"the scenario's own timeline was not run, because {reason}")
+                self._findings.refine()
+        self._examiner.check_for_late_damage()
 
     def _draw_pairs(self) -> Iterator[Experiment]:
         """Yields different pairs of the survived experiments, for as long as they fit into the budget."""
@@ -237,9 +226,9 @@ class Search:
 
     def _build_trial(self, experiment: Experiment) -> Trial:
         """Returns the experiment's trial with full periods."""
-        independent: Sequence[str] = ()
-        for result in self._outcomes.values() if experiment.shape.symptom in ("silence", "slowness") else ():
-            if result.target == experiment.target and result.unaffected_endpoints is not None:
-                independent = result.unaffected_endpoints
-                break
-        return self._builder.build(experiment, self._session.draw_seed(), independent)
+        seed = self._session.draw_seed()
+        if experiment.shape.symptom in ("silence", "slowness"):
+            for result in self._outcomes.values():
+                if result.target == experiment.target and result.unaffected_endpoints is not None:
+                    return self._builder.build(experiment, seed, result.unaffected_endpoints)
+        return self._builder.build(experiment, seed)

@@ -15,6 +15,7 @@ from faultlab_cli.find.results import Finding, Results
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, get_length_s
 from faultlab_cli.find.trials import RECOVERY_S, Trial
+from faultlab_operator.judge.doubts import NOT_INJECTED
 from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, OBSERVATION_S, RECOVERED, RESTARTS
 
 MAX_RUNS: Final = 2000
@@ -222,11 +223,12 @@ class Session:
         """Returns how long a run of the trial is likely to take."""
         return trial.estimate_s(self.control_s or USUAL_CONTROL_S)
 
-    def fits(self, trial: Trial, reserved_s: float = 0.0) -> bool:
-        """Returns whether the trial is likely to end within the budget, and to leave `reserved_s` of it."""
+    def fits(self, trial: Trial) -> bool:
+        """Returns whether the trial, and a repair that is due, are likely to end within the budget."""
+        reserved_s = 0.0
         if trial.short_periods and self._last_repair_s is not None and not self._subject.is_copy:
             # After an abandoned run, the repair would first need further runs to prove the damage.
-            reserved_s = max(reserved_s, (trial.recovery_s or 0) + OBSERVATION_S)
+            reserved_s = (trial.recovery_s or 0) + OBSERVATION_S
         if self.health == "damaged":
             reserved_s += self._last_repair_s or self.repair_s
         return self.estimate_s(trial) + reserved_s <= self.get_time_left_s()
@@ -264,6 +266,8 @@ def _assess_health(trial: Trial, observation: Observation) -> Health:
         return "unknown" if observation.ends_logged_out else "damaged"
     if any(check in AFTERMATH_CHECKS for check in checks):
         return "damaged"
+    if NOT_INJECTED.name in observation.doubts and len(trial.timeline) == 1 and not observation.shows_damage:
+        return "healthy"  # Nothing was done to it, as when a program has no worker process to kill.
     # The front door may work again while a worker behind it keeps crashing.
     has_crashed = RESTARTS in checks or observation.shows_damage
     is_intact = observation.has_recovered and not (observation.proofs or has_crashed)

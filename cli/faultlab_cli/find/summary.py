@@ -22,7 +22,6 @@ DOUBTS: Final[Mapping[Doubt, str]] = {
     "incomplete": "--require-complete needs every permitted single fault to be tried",
 }
 MAX_REASON_LENGTH: Final = 300
-MAX_NAMED: Final = 5
 
 
 def format_clock(seconds: float) -> str:
@@ -89,9 +88,9 @@ def describe_totals(results: Results) -> str:
 def describe_caveats(results: Results) -> Iterator[str]:
     """Yields a sentence for each part of a system about which the search says little or nothing."""
     if links := list(results.measure_inconclusive_links()):
-        yield f"Most faults on {join_names(links, limit=MAX_NAMED)} stayed Inconclusive."
+        yield f"Most faults on {join_names(links, limit=5)} stayed Inconclusive."
     if results.idle_workloads:
-        yield f"No work and no fault reached {join_names(results.idle_workloads, limit=MAX_NAMED)}."
+        yield f"No work and no fault reached {join_names(results.idle_workloads, limit=5)}."
     if partial := sum(bool(result.open_checks) for result in results.experiments):
         yield f"A check stayed open under {format_count(partial, 'fault')}."
 

@@ -12,7 +12,6 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.find.experiments import OPERATIONS_MARGIN, OUTAGE, Experiment
-from faultlab_cli.find.locks import list_lock_expectations
 from faultlab_cli.find.observations import MAX_BOUNDED_ENDPOINTS, Growth, Observation, Violation
 from faultlab_cli.find.results import WRITTEN, Link
 from faultlab_cli.find.subject import Subject
@@ -39,6 +38,7 @@ from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_operator.scenario.expectation import MAX_BASELINE_LINKS
 from faultlab_operator.scenario.resource import MIN_OPERATIONS_PER_FAULT
+from faultlab_operator.systems.locks import MUTUAL_EXCLUSION
 
 RECOVERY_S: Final = 35
 """The bound on recovery. Circuit breakers often stay open for 30 s."""
@@ -261,7 +261,9 @@ class TrialBuilder:
         if self._is_service:
             return []
         if self._subject.is_lock_comparison:
-            return list_lock_expectations(self._subject)
+            # The judge checks the other invariants unasked. Naming one makes a run Inconclusive unless it
+            # tests it.
+            return [{"check": MUTUAL_EXCLUSION}]
         workload = load.get("workload")
         checks = CLIENT_WORKLOADS[workload].checks if workload else ("acknowledgedWritesKept",)
         return [{"check": check} for check in checks]

@@ -285,13 +285,18 @@ def test_a_budget_that_is_too_small_for_one_finding_says_what_it_takes(tmp_path,
     assert any("--budget" in note for note in notes) == is_noted
 
 
-def test_a_suspected_leak_takes_no_time_from_a_shape_that_is_still_untried(tmp_path):
-    def list_shapes(answer):
-        lab = Lab(tmp_path, lambda spec: answer if resets_database(spec) else PASS)
-        lab.search(make_shop(), 150)
-        return set(lab.labels).intersection(shape.name for shape in SERVICE_SHAPES)
+def test_a_growth_is_decided_at_once_so_that_it_is_no_suspicion_at_the_end(tmp_path):
+    grown = replace(PASS, growths=[Growth("web", Resource.THREADS, 40)])
+    lab = Lab(tmp_path, lambda spec: grown if resets_database(spec) and is_short(spec) else PASS)
+    assert lab.search(make_shop(), 150).exit_code == 0
+    assert lab.labels[:4] == ["control", "reset", "leak", "reset"]
 
-    assert list_shapes(replace(PASS, growths=[Growth("web", Resource.THREADS, 40)])) == list_shapes(PASS)
+
+def test_a_fault_that_was_refused_needs_no_health_check(tmp_path):
+    refused = replace(INCONCLUSIVE, doubts=["notInjected"], has_recovered=False)
+    lab = Lab(tmp_path, lambda spec: refused if resets_database(spec) else PASS)
+    lab.search(make_shop(), 100)
+    assert lab.labels[:4] == ["control", "reset", "reset", "kill"]
 
 
 @pytest.mark.parametrize("budget_s", range(200, 260, 10))
