@@ -264,8 +264,9 @@ class Examiner:
             result.suspicion = None
             self._learn(run)
             return
-        result.reason = "; ".join(observation.reasons)
         result.suitable = observation.shows_damage or _LASTING_DOUBTS.isdisjoint(observation.doubts)
+        # Without its fault, a run's further reasons only say that nothing could be measured.
+        result.reason = "; ".join(observation.reasons[: 1 if "notInjected" in observation.doubts else None])
         if result.suitable and observation.undecided_checks:
             result.suspicion = (
                 f"{join_names(observation.undecided_checks)} did not hold in an Inconclusive run"

@@ -311,7 +311,10 @@ class TrialBuilder:
         if self.checks_responses:
             defaults.append({"check": NO_WRONG_RESPONSES.name})
         if self._is_service:
-            defaults += [{"check": NO_FALSE_REJECTIONS.name}, self._expect_work(experiment)]
+            # A token rightly expires when a clock jumps, and a skew has a stricter bound of its own.
+            if not any(entry["fault"]["kind"] == "ClockFault" for entry in experiment.timeline):
+                defaults.append({"check": NO_FALSE_REJECTIONS.name})
+            defaults.append(self._expect_work(experiment))
             if not (self.control and self.control.withheld_logs):
                 defaults.append({"check": ERRORS_STOP.name})
         check, limit = "errorRate", OUTAGE

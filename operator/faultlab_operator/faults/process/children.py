@@ -30,7 +30,7 @@ async def choose_children(_services: "Services", agents: "Agents", fault: Proces
         if not child.pid:
             raise Refusal(
                 "NoChildProcess",
-                f"the program in pod {name} has no worker processes: write action: kill, which kills it",
+                f"the program in pod {name} has no worker processes (action: kill ends the program itself)",
             )
         fault.status.children.append(
             ChildVictim(name=name, process=child.label, pid=child.pid, start_ticks=child.start_ticks)

@@ -8,7 +8,7 @@ from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.trials import TrialBuilder
 from faultlab_operator.faults.shapes import NO_ERRORS
 
-from tests.unit.cli.find.fakes import PASS, Lab, fail, has_fault, make_shop
+from tests.unit.cli.find.fakes import INCONCLUSIVE, PASS, Lab, fail, get_bounds, has_fault, make_shop
 
 
 def test_no_request_may_fail_under_a_skew_or_while_an_optional_workload_is_away() -> None:
@@ -52,3 +52,23 @@ def test_the_summary_lists_failing_endpoints_and_proposes_the_option_only_for_th
         "While web → cache failed, so did GET /products. If database can serve these reads, that is a bug: "
         "add --optional cache.",
     ]
+
+
+def test_a_token_may_expire_while_a_clock_is_moved(tmp_path: Path) -> None:
+    lab = Lab(tmp_path)
+    lab.search(make_shop(), budget_s=900)
+    specs = {label: scenario["spec"] for label, scenario in zip(lab.labels, lab.scenarios, strict=True)}
+    assert get_bounds(specs["kill"], "noFalseRejections")
+    assert not get_bounds(specs["clock"], "noFalseRejections")
+
+
+def test_a_program_without_workers_costs_one_run_and_no_health_check(tmp_path: Path) -> None:
+    refused = replace(
+        INCONCLUSIVE, doubts=["notInjected"], reasons=["no workers", "more"], has_recovered=False
+    )
+    lab = Lab(tmp_path, lambda spec: refused if has_fault(spec, "killChild") else PASS)
+    results = lab.search(make_shop(), budget_s=900)
+    (result,) = (result for result in results.experiments if result.shape == "killChild")
+    assert (result.suitable, result.reason, results.exit_code) == (False, "no workers", 0)
+    assert lab.labels.count("killChild") == 1
+    assert lab.labels[lab.labels.index("killChild") + 1] != "health"
