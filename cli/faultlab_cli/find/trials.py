@@ -197,6 +197,8 @@ class Trial:
         others.update(bound for bound in bounds if self.may_stay_open(*bound))
         others -= self.own_bounds
         others.discard((violation.check, violation.part))
+        if violation.is_unsettled or violation.check in AFTERMATH_CHECKS:  # These are signs of one cause.
+            others = {bound for bound in others if bound[0] not in AFTERMATH_CHECKS}
         expect = [entry for entry in self.expect if (entry["check"], _get_part(entry)) not in others]
         return replace(
             self, expect=expect, recovery_s=None if (RECOVERED, None) in others else self.recovery_s

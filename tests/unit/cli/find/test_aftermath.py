@@ -28,13 +28,14 @@ def test_a_stalled_worker_is_found_and_restarted_and_its_reproducer_carries_the_
     def behave(spec):
         if has_fault(spec, "reset", "bank"):
             dead.add("bank")
-        return fail("workResumes") if dead and "bank" in list_watched(spec) else WORKING
+        return fail("workResumes", "errorsStop") if dead and "bank" in list_watched(spec) else WORKING
 
     lab = Lab(tmp_path, behave, lambda names: dead.difference_update(names) or "")
     (finding,) = lab.search(make_shop(), 400).findings
     assert (finding.check, dead) == ("workResumes", set())
     assert list_watched(lab.scenarios[lab.labels.index("health")]["spec"]) == ["bank"]
     assert list_watched(lab.read_reproducer()) == ["bank"]
+    assert get_bounds(lab.read_reproducer(), "errorsStop")
     ScenarioSpec.model_validate(lab.read_reproducer())
 
 
