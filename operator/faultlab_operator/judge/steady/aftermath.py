@@ -62,7 +62,7 @@ def check_aftermath(entry: ExpectEntry, run: RecordedRun) -> CheckRecord:
         message += "; ".join(problems[:MAX_NAMED])
         if aftermath.is_overdue(entry):
             return CheckRecord(name, "fail", 0, 0.0, message)
-        gaps.append(f"{message}; but the run ended before drainTimeout: raise timeout")
+        gaps.append(f"{message}; but the run ended before drainTimeout")
     if gaps:
         return CheckRecord(name, "unknown", 0, 0.0, "; ".join(gaps[:MAX_NAMED]))
     return CheckRecord(name, "pass", 0, 0.0, held)

@@ -9,7 +9,7 @@ from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.diagnosis.new_errors import count_lasting_errors
-from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, WORK_RESUMES
+from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, WORK_RESUMES, expects_recovery
 from faultlab_operator.metering.rates import measure_rates
 from faultlab_operator.metering.traces import Traces
 from faultlab_operator.runs.aftermath import Aftermath, LinkWork
@@ -18,6 +18,8 @@ from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.environment import Progress
 
 INTERVAL_S: Final = 1.0
+OUTAGE_SHARE: Final = 0.2
+"""The share of failed requests from which the damage shows at the front door."""
 
 
 class AftermathWatcher:
@@ -28,6 +30,7 @@ class AftermathWatcher:
     ) -> None:
         """`read_logs` is called in another thread."""
         self._entries = [entry for entry in expect if entry.check in AFTERMATH_CHECKS]
+        self._expects_recovery = expects_recovery(expect)
         self._traces = traces
         self._read_logs = read_logs
         self._task: asyncio.Task[None] | None = None
@@ -53,6 +56,9 @@ class AftermathWatcher:
             onset_ns = min((parse_wall_ns(fault.onset) for fault in faults if fault.onset), default=None)
             healed_ns = parse_wall_ns(progress.phases[-1].started_at)
             self._task = asyncio.create_task(self._watch(load_ns, onset_ns, healed_ns))
+        pace = load.pace if load and self._expects_recovery else None
+        if pace and pace.errors_per_second >= OUTAGE_SHARE * pace.operations_per_second:
+            return False  # If that lasts until the settling's end, `recovered` has decided the run.
         return self._is_pending and self._task is not None and not self._task.done()
 
     def close(self) -> None:

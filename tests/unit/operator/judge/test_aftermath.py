@@ -62,6 +62,7 @@ def play(monkeypatch, tmp_path):
         is_cut=False,
         unstable=False,
         setup_s=0,
+        errors_per_s=0,
         **record,
     ):
         run, traces, second = service_run(lambda *_: OK, expect), Traces(), 0
@@ -89,6 +90,7 @@ def play(monkeypatch, tmp_path):
         load = SimpleNamespace(
             wall_time=at(HEAL_S * S),
             monotonic_ns=(HEAL_S + 1) * S,
+            pace=SimpleNamespace(operations_per_second=25, errors_per_second=errors_per_s),
             running_since_monotonic_ns=S,
             since_setup_ns=(HEAL_S - setup_s) * S,
         )
@@ -180,6 +182,13 @@ async def test_a_run_without_damage_is_no_longer(play):
     assert (await play(lines=logged(BROKEN, ONSET_S, HEAL_S)))[1] == USUAL_END_S
 
 
+@pytest.mark.parametrize(
+    ("expect", "end_s"), [(BOTH, LAST_END_S), (BOTH + ", {check: recovered, atMost: 5s}", USUAL_END_S)]
+)
+async def test_a_run_does_not_wait_once_failing_requests_have_decided_it(play, expect, end_s):
+    assert (await play(outage(200), expect=expect, errors_per_s=10))[1] == end_s
+
+
 async def test_a_longer_wait_lets_later_work_count(play):
     verdict, ended_s = await play(outage(120), expect="{check: workResumes, drainTimeout: 3m}")
     assert (verdict.verdict, ended_s) == ("Pass", 121)
@@ -188,7 +197,7 @@ async def test_a_longer_wait_lets_later_work_count(play):
 @pytest.mark.parametrize(
     ("options", "reason"),
     [
-        ({"rate": outage(200), "timeout_s": 40}, "raise timeout"),
+        ({"rate": outage(200), "timeout_s": 40}, "before drainTimeout"),
         ({"rate": lambda _: 0, "expect": CARRIED}, "before the fault either"),
         ({"expect": CARRIED.replace("db", "other")}, "not measured"),
     ],
