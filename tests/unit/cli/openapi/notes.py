@@ -32,7 +32,7 @@ class Notes:
         self.next_id = 2
         self.loses_notes = False
         self.release = threading.Event()
-        """Requests for /hang wait for this."""
+        """Requests for /hang wait for this, and get no response."""
         self.paths = {
             "/notes": {"get": {}, "post": taking(title=TEXT)},
             "/notes/{note_id}": {**ID, "get": {}, "put": taking(title=TEXT), "delete": {}},
@@ -101,6 +101,7 @@ def serve(api):
             if self.path == "/hang":
                 api.requests.append("GET /hang")
                 api.release.wait()
+                return
             with lock:
                 status, content, *headers = api.answer(
                     self.command, self.path, body, self.headers["Authorization"] or self.headers["Cookie"]
