@@ -115,7 +115,7 @@ class FailureDetector:
             return None
         if not any(line.startswith("Readiness probe") for line in warnings):
             return None  # An init container is still running, or the check has not ended yet.
-        problem = "keeps failing its health check (if it is only slow, give that a longer start_period)"
+        problem = "keeps failing its health check (--override FILE can raise its start_period, or disable it)"
         return Failure(problem, log + warnings)
 
     def _choose_max_restarts(self, log: Sequence[str], circumstances: Circumstances) -> int:

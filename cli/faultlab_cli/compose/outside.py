@@ -52,7 +52,7 @@ _IP_ADDRESS: Final = re.compile(
 )
 """What may be an IP address, unless it is part of a version, a path or a network such as 10.0.0.0/8."""
 _NO_OUTSIDE_HOST: Final = re.compile(
-    r"(.*\.)?localhost|.*\.(conf|js|ts|rb|sh|db|gz|jar|ya?ml)|[\w.]+\.py|www\.w3\.org"
+    r"(.*\.)?localhost|.*\.(conf|js|ts|rb|sh|db|gz|jar|urls|ya?ml)|[\w.]+\.py|www\.w3\.org"
     r"|(.*\.)?(settings|config|env)\.local|true|false|yes|no|on|off|none|null|auto|all|any|default|unix"
     r"|std(in|out|err)|gunicorn|uvicorn|daphne|hypercorn|uwsgi|puma|nginx|apache|",
     re.I,

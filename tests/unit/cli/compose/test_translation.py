@@ -255,8 +255,12 @@ def test_a_python_module_is_no_host(tmp_path: Path, argument: str, count: int) -
     assert len(translate(tmp_path, web=web).outside_references) == count
 
 
-@pytest.mark.parametrize(("code", "count"), [("", 0), ('URL = """https://pay.invalid"""', 1)])
-def test_a_link_in_a_modules_docstring_is_no_outside_host(tmp_path: Path, code: str, count: int) -> None:
+@pytest.mark.parametrize(
+    ("code", "count"), [('ROOT_URLCONF = "shop.urls"', 0), ('URL = """https://pay.invalid"""', 1)]
+)
+def test_the_settings_that_django_generates_name_no_outside_host(
+    tmp_path: Path, code: str, count: int
+) -> None:
     (tmp_path / "settings.py").write_text(f'"""\nSee\nhttps://docs.invalid/\n"""\n{code}')
     assert len(translate(tmp_path, web=bind(tmp_path)).outside_references) == count
 
