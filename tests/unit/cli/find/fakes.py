@@ -116,7 +116,7 @@ class Lab:
         spec = scenario["spec"]
         timed = [entry for entry in spec["timeline"] if entry["fault"]["kind"] != "PodFault"]
         seconds = (4 if is_short(spec) else 10) + get_length_s(timed) + self.delay_s(spec)
-        self.now += min(seconds, limit_s)
+        self.now += min(seconds, max(limit_s, 0))
         if seconds > limit_s:
             return None
         for fault in (entry["fault"]["spec"] for entry in timed):
