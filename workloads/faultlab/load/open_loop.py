@@ -8,6 +8,7 @@ import random
 from collections.abc import Callable, Sequence
 from typing import Any
 
+import gevent
 from gevent.pool import Group
 from locust import HttpUser
 
@@ -38,6 +39,9 @@ class OpenLoopUser(HttpUser):
 
         The choices take turns, so that each gets a steady rate even in a short fault.
         """
+        if not self._turns:
+            # All users are spawned at once. Without an offset, their operations would arrive in bursts.
+            gevent.sleep(random.uniform(0, self.wait_time()))
         if choices and len(self._in_flight) < self.max_in_flight:
             turn = self._turns.get(id(choices), random.randrange(len(choices)))
             self._turns[id(choices)] = turn + 1

@@ -1,5 +1,9 @@
 """A generated load keeps arriving while an endpoint hangs, within its bounds."""
 
+import json
+import subprocess
+import sys
+
 import pytest
 
 from faultlab.load.api_calls import Call
@@ -78,3 +82,24 @@ def test_a_file_of_an_earlier_release_still_runs(tmp_path, unused_tcp_port):
 @pytest.mark.parametrize("latency_s", [0.001, 0.012, 0.02, 0.05, 0.3, 1.49])
 def test_the_rate_is_no_higher_than_that_of_users_who_wait_and_then_pause(latency_s):
     assert choose_pace([latency_s]).interval_s >= latency_s + 0.2
+
+
+OFFSETS = """
+import json, locust.env, gevent, locustfile
+offsets = []
+gevent.sleep = offsets.append
+locustfile.Visitor.host = "http://127.0.0.1"
+for _ in range(20):
+    user = locustfile.Visitor(locust.env.Environment())
+    user.start_next(str, locustfile.CALLS)
+    user.start_next(str, locustfile.CALLS)
+print(json.dumps(offsets))
+"""
+
+
+@pytest.mark.slow
+def test_users_that_are_spawned_together_begin_at_different_times(tmp_path):
+    (tmp_path / "locustfile.py").write_text(render_locustfile(CALLS, None, [], pace=Pace(1)))
+    offsets = json.loads(subprocess.check_output([sys.executable, "-c", OFFSETS], cwd=tmp_path))
+    assert len(offsets) == len(set(offsets)) == 20
+    assert all(0 <= offset <= 1.2 for offset in offsets)
