@@ -136,11 +136,11 @@ class ChildProcess(msgspec.Struct, frozen=True, rename="camel"):
     """A process below a container's main process."""
 
     pid: int = 0
-    """Its id on the node; 0 stands for no process."""
+    """The process id on the node; 0 stands for no process."""
     start_ticks: int = 0
-    """Its start time, which reveals a reused id."""
+    """The start time of the process, which reveals a reused id."""
     label: str = ""
-    """Its name and its id in the container, such as `python (PID 8)`."""
+    """The name of the process and its id in the container, such as `python (PID 8)`."""
 
 
 class ProcessInjection(Injection, frozen=True, tag="process"):

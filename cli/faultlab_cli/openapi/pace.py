@@ -16,7 +16,7 @@ class Pace(NamedTuple):
 
     interval_s: float = INTERVALS_S[0]
     max_in_flight: int = 20
-    """As many as start within a request's timeout, so that hanging operations leave room for others."""
+    """The operations that start within a request's timeout, so that hanging ones leave room for others."""
 
 
 def choose_pace(latencies_s: Sequence[float]) -> Pace:

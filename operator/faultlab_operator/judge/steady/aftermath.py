@@ -19,7 +19,7 @@ from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
 EXCUSED_RESTARTS_SHARE: Final = 1 / 3
-"""For this share of the wait, a container may still exit because its dependency is starting."""
+"""The share of the wait in which a container may still exit because its dependency is starting."""
 
 
 def check_aftermath(entry: ExpectEntry, run: RecordedRun) -> CheckRecord:

@@ -68,7 +68,9 @@ class AftermathWatcher:
 
     async def _watch(self, load_ns: int, onset_ns: int | None, healed_ns: int) -> None:
         """Updates the record, and whether the run must go on, until cancelled."""
-        expected = [(link.caller, link.callee) for entry in self._entries for link in entry.baseline or ()]
+        expected: list[tuple[str, str]] = []
+        for entry in self._entries:
+            expected += [(link.caller, link.callee) for link in entry.baseline or ()]
         while True:
             now_ns = time.time_ns()
             onset_s = onset_ns / NS_PER_S if onset_ns else self._traces.now_s
