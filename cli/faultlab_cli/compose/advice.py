@@ -83,4 +83,6 @@ def explain_server_errors(pods: Pods, front: str, errors: Mapping[str, int], *, 
     sentences = [f"{names} got status {statuses}, and {name} {quote}"]
     if not has_setup and (unmigrated or not logged):
         sentences.append(explain_missing_tables(pods, name))
+    elif not has_setup:
+        sentences.append(_ANY_SETUP.format(name))
     return sentences

@@ -50,8 +50,11 @@ def list_candidates(project: Project, requested: str | None) -> dict[str, list[i
             candidates[name] = list_published_ports(service)
     if not any(candidates.values()):
         names = [name for name, service in project.services.items() if not identify_server(service)]
+        problem = "found no published port for the load"
+        if wanted and not candidates:
+            problem = f"{wanted[:100]} is no service that can get the load"
         raise CliError(
-            "found no published port for the load: write --service NAME:PORT, with the container's port of "
+            f"{problem}: write --service NAME:PORT, with the container's port of "
             f"a service that is not a store ({', '.join(names) or 'there is none'})"
         )
     return {name: ports for name, ports in candidates.items() if ports}

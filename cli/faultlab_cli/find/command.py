@@ -166,6 +166,8 @@ class FindCommand:
     def check_options(self) -> None:
         """Raises CliError for the mistakes in the options that show without a cluster."""
         self._parse_budget()
+        if both := [name for name in self.protected if name in self.disposable]:
+            raise CliError(f"--protect and --disposable both name {both[0][:100]}: leave one of them out")
         if self.openapi and not (self.openapi.startswith("/") or os.path.isfile(self.openapi)):
             raise CliError(
                 "--openapi: expected an existing file, or a path of the service such as /openapi.json"
@@ -237,8 +239,6 @@ class FindCommand:
                     raise CliError(
                         f"{option} {name[:100]}: expected a workload ({', '.join(names) or 'there is none'})"
                     )
-        if both := [name for name in self.protected if name in self.disposable]:
-            raise CliError(f"--protect and --disposable both name {both[0]}: leave one of them out")
         if self.optional and (
             not subject.is_service or (subject.front and subject.front.name in self.optional)
         ):

@@ -91,6 +91,9 @@ def describe_caveats(results: Results) -> Iterator[str]:
         yield f"Most faults on {join_names(links, limit=5)} stayed Inconclusive."
     if results.idle_workloads:
         yield f"No work and no fault reached {join_names(results.idle_workloads, limit=5)}."
+    suspects = sum(bool(result.suspicion) for result in results.experiments)
+    if suspects and results.findings:  # Without a finding, the outcome says so.
+        yield f"It left {format_count(suspects, 'further suspect')} undecided."
     if partial := sum(bool(result.open_checks) for result in results.experiments):
         yield f"A check stayed open under {format_count(partial, 'fault')}."
 

@@ -204,7 +204,8 @@ def test_a_service_that_may_end_gets_a_deployment_only_if_it_keeps_running(clust
         ("--setup 'wbe: migrate'", {}, "SERVICE: COMMAND"),
         ("--setup web", {}, "SERVICE: COMMAND"),
         ("--setup 'web: seed __MASKED__'", {}, "by the secret"),
-        ("--service nobody", {}, "--service NAME:PORT"),
+        ("--service nobody", {}, "nobody is no service"),
+        ("--protect web --disposable web --dry-run", {}, "both name web"),
         ("", {"environment": {"SMTP_HOST": "mail.invalid"}}, "SMTP_HOST of web"),
         ("", {"build": {"context": "."}}, "never pushes"),
     ],
@@ -395,6 +396,9 @@ def test_a_server_error_is_explained_by_the_service_that_logged_it(cluster: Clus
     find(web=WEB, api={"image": "api", "restart": "always", "environment": {"DB_PASSWORD": "canary123"}})
     assert 'api logged: Error: relation "__MASKED__" does not exist' in notes[0]
     assert "--setup 'api: alembic upgrade head'" in notes[1]
+    cluster.logs["api"] = "RuntimeError: the schema is missing"
+    find(web=WEB, api={"image": "api", "restart": "always"})
+    assert "--setup 'api: COMMAND'" in notes[-1]
 
 
 @pytest.mark.parametrize(

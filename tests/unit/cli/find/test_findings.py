@@ -6,6 +6,7 @@ import pytest
 
 from faultlab.contract.run import CheckRecord
 from faultlab_cli.find.observations import Violation
+from faultlab_cli.find.summary import describe_totals
 
 from tests.support.sentences import assert_mentions
 from tests.unit.cli.find.fakes import (
@@ -110,6 +111,14 @@ def test_the_last_line_names_an_inconclusive_link_and_an_idle_service(tmp_path, 
     lab.output.print_summary([])
     last_line = lab.console.export_text().splitlines()[-1]
     assert_mentions(last_line, "Most faults on web → cache stayed Inconclusive", "no fault reached bank")
+
+
+def test_the_last_line_counts_the_suspects_beside_a_finding(tmp_path):
+    lab = Lab(tmp_path, lambda spec: fail("audit") if kills_database(spec) else PASS)
+    results = lab.search(make_shop(), 500)
+    assert "suspect" not in describe_totals(results)
+    results.experiments[0].suspicion = "a short run failed"
+    assert_mentions(describe_totals(results), "Found 1 failure", "1 further suspect")
 
 
 def test_a_stalled_worker_is_one_finding_whichever_check_shows_it_and_lost_writes_are_another(tmp_path):
