@@ -44,7 +44,8 @@ def start_once(name: str) -> dict[str, float]:
     from tests.parity.worlds import embedded_side, own_server_side
 
     crds = load_crds()
-    me, start = psutil.Process(), embedded_side if name == "embedded" else own_server_side
+    me = psutil.Process()
+    start = embedded_side if name == "embedded" else own_server_side
     # The embedded server is in this process, so its imports count, and those of the tests' helpers too.
     began = time.time() if name == "real" else me.create_time()
     with tempfile.TemporaryDirectory() as folder, start(Path(folder), crds) as side:

@@ -50,7 +50,8 @@ def time_own_checker(path: Path, model: str) -> dict[str, Any]:
     """Times one round of the lab's checker, from the file to the verdict."""
     begun = time.perf_counter()
     events = list(read_events(path))
-    read, cpu = time.perf_counter(), time.process_time()
+    read = time.perf_counter()
+    cpu = time.process_time()
     found = check(events, model, time_limit_s=TIMEOUT_S)
     return {
         "result": found.result,

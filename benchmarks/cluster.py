@@ -240,7 +240,8 @@ def usage_by_kubelets(kube: Kube, lab_namespace: str) -> Usage:
             if reference["namespace"] != lab_namespace or reference["name"] not in wanted:
                 continue
             for container in pod["containers"]:
-                cpu, memory = container["cpu"], container["memory"]
+                cpu = container["cpu"]
+                memory = container["memory"]
                 if "usageCoreNanoSeconds" not in cpu or "rssBytes" not in memory:
                     continue  # It has just started.
                 found[reference["name"]] = (
@@ -255,7 +256,8 @@ def usage_by_kubelets(kube: Kube, lab_namespace: str) -> Usage:
 def usage_by_proc(home: str) -> Usage:
     """Measures the embedded world's processes, found by their home."""
     found: Usage = {}
-    ticks, page = os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
+    ticks = os.sysconf("SC_CLK_TCK")
+    page = os.sysconf("SC_PAGE_SIZE")
     for entry in Path("/proc").iterdir():
         with contextlib.suppress(OSError, ValueError):
             part = int(entry.name) and next((p for p in PARTS if is_program(entry, p)), None)

@@ -60,15 +60,19 @@ def measure_run(subject: str, *, enabled: bool) -> Measurement:
     scenario = load_scenario(subject)
     scenario["spec"] |= {"seed": 1, "diagnostics": dict.fromkeys(SWITCHES, enabled)}
     with tempfile.TemporaryDirectory() as scratch:
-        manifest, out = Path(scratch, "scenario.yaml"), Path(scratch, "run")
+        manifest = Path(scratch, "scenario.yaml")
+        out = Path(scratch, "run")
         manifest.write_text(yaml.safe_dump(scenario))
-        program, log = Path(sys.executable).with_name("faultlab"), Path(scratch, "output.log")
+        program = Path(sys.executable).with_name("faultlab")
+        log = Path(scratch, "output.log")
         command = [str(program), "run", str(manifest), "--world", "embedded", "--out", str(out)]
-        start_cpu_s, start_s = read_machine_cpu_s(), time.monotonic()
+        start_cpu_s = read_machine_cpu_s()
+        start_s = time.monotonic()
         with log.open("w") as output, suppress(subprocess.TimeoutExpired):
             subprocess.run(command, stdout=output, stderr=output, timeout=RUN_TIMEOUT_S, check=False)
         time.sleep(2)  # Removing the pods belongs to this run, not to the next.
-        cpu_s, wall_s = read_machine_cpu_s() - start_cpu_s, time.monotonic() - start_s
+        cpu_s = read_machine_cpu_s() - start_cpu_s
+        wall_s = time.monotonic() - start_s
         verdict = read_verdict(out)
         if verdict is None or verdict.verdict != EXPECTED_VERDICTS[subject]:
             raise SystemExit(f"{log.read_text()}\n{subject}: expected {EXPECTED_VERDICTS[subject]}")
@@ -77,7 +81,8 @@ def measure_run(subject: str, *, enabled: bool) -> Measurement:
 
 def compare(subject: str, rounds: int) -> dict[str, Any]:
     """Prints and returns all measurements of a subject, and the median of the rounds' overheads."""
-    pairs, overheads = [], []
+    pairs = []
+    overheads = []
     for number in range(rounds):
         pair = {}
         for variant in ("without", "with") if number % 2 else ("with", "without"):

@@ -112,7 +112,8 @@ def percent_of_a_core(disk: DiskInjector) -> float:
         targets = [stack.enter_context(running()) for _ in range(10)]
         faults = [DiskInjection(str(n), LEASE_MS, targets[n % 10].pods, delay_ms=10) for n in range(50)]
         disk.apply("bench", faults)
-        meter, began = CpuMeter(os.getpid()), time.monotonic()
+        meter = CpuMeter(os.getpid())
+        began = time.monotonic()
         meter.read_s()
         for _ in range(5):
             time.sleep(1)

@@ -53,17 +53,17 @@ class Bench:
     """The benchmark's namespace."""
 
     def __init__(self, kube: Kube, usage: Callable[[], Usage], options: argparse.Namespace) -> None:
-        self.kube, self.usage, self.options = kube, usage, options
+        self.kube = kube
+        self.usage = usage
+        self.options = options
         self.namespace = f"bench-{secrets.token_hex(3)}"
         self.operator = OperatorPod(kube, options.lab_namespace)
         self._numbers = itertools.count()
 
     def create(self, kind: str, spec: Document, name: str = "") -> str:
         """Returns the new object's path."""
-        name, collection = (
-            name or f"n{next(self._numbers)}",
-            self.kube.find_resource(kind).build_path(self.namespace),
-        )
+        name = name or f"n{next(self._numbers)}"
+        collection = self.kube.find_resource(kind).build_path(self.namespace)
         body = {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": name}, "spec": spec}
         self.kube.request("POST", collection, json=body)
         return f"{collection}/{name}"
@@ -100,7 +100,9 @@ def is_over(status: Document) -> bool:
 
 
 def timed(bench: Bench) -> Document:
-    begins, ends, kinds = [], [], itertools.cycle(SPECS)
+    begins = []
+    ends = []
+    kinds = itertools.cycle(SPECS)
     for done in range(0, bench.options.rounds, 10):
         starts = [1 + 2 * index for index in range(min(10, bench.options.rounds - done))]
         timeline = [
@@ -166,7 +168,9 @@ def held(bench: Bench) -> Document:
 
 
 def churn(bench: Bench) -> Document:
-    chance, total, healed = random.Random(bench.options.seed), bench.options.injections, 0
+    chance = random.Random(bench.options.seed)
+    total = bench.options.injections
+    healed = 0
     # Partitions exclude each other, and so do clock faults on one member.
     deck = [("NetworkPartition", 0), *itertools.product(["ClockFault", *list(SPECS)[2:] * 2], range(3))]
     before: Document = {}
@@ -190,7 +194,8 @@ def churn(bench: Bench) -> Document:
             bench.kube.delete(path)
         before = before or footprint(bench)
         print(f"{healed} of {done + len(paths)} injected and healed", flush=True)
-    after, nodes = footprint(bench), fetch_audit(bench.operator)
+    after = footprint(bench)
+    nodes = fetch_audit(bench.operator)
     leftovers: list[object] = []
     for node in nodes:
         leftovers += [leftover for leftover in (*node.leftovers, node.error) if leftover]
@@ -213,7 +218,8 @@ def footprint(bench: Bench) -> Document:
 
 
 def measure(bench: Bench) -> Document:
-    cluster, load = bench.create("RaftCluster", {"replicas": 3}, "bench"), ""
+    cluster = bench.create("RaftCluster", {"replicas": 3}, "bench")
+    load = ""
     results = {}
     for part in (timed, proven, held, churn):
         if part.__name__ in bench.options.only:

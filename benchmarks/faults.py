@@ -139,7 +139,8 @@ def main() -> None:
     parser.add_argument("--json", type=file_argument, help="write the results here")
     options = parser.parse_args()
     try:
-        redis, load = executable("redis"), executable("redis", "redis-benchmark")
+        redis = executable("redis")
+        load = executable("redis", "redis-benchmark")
     except BenchmarkError as error:
         sys.exit(str(error))
     results: dict[str, dict[str, float]] = {}

@@ -78,7 +78,8 @@ class Bench:
     """Runs the cases of one call, each in a folder and an embedded world of its own."""
 
     def __init__(self, options: argparse.Namespace, folder: Path) -> None:
-        self.options, self.folder = options, folder
+        self.options = options
+        self.folder = folder
         self.cluster = ["--context", options.context] if options.context else []
 
     def call(self, *arguments: str | Path, program: str = FAULTLAB) -> int:
@@ -88,7 +89,8 @@ class Bench:
 
     def search(self, name: str, arguments: Sequence[str], is_done: Callable[[Results], bool]) -> Results:
         """Begins or continues a search in the folder `name`, and interrupts it once `is_done`."""
-        out, options = self.folder / name, self.options
+        out = self.folder / name
+        options = self.options
         command = [FAULTLAB, "find", *arguments, *self.cluster, "--continue", str(out), "--no-open"]
         command += ["--seed", str(options.seed), "--budget", options.budget]
         deadline = time.monotonic() + Duration(options.budget).seconds + OVERRUN_S
@@ -151,10 +153,12 @@ class Bench:
         ]
         if checks:
             spec["expect"] = [{"check": check} for check in checks]
-        file, started = self.folder / "scenario.yaml", time.monotonic()
+        file = self.folder / "scenario.yaml"
+        started = time.monotonic()
         verdicts: list[str] = []
         while time.monotonic() - started < Duration(self.options.budget).seconds:
-            seed, out = self.options.seed + len(verdicts), self.folder / f"nemesis-{len(verdicts)}"
+            seed = self.options.seed + len(verdicts)
+            out = self.folder / f"nemesis-{len(verdicts)}"
             drawn = {"nemesis": {**NEMESIS, "seed": seed}, "timeout": "5m"}
             file.write_text(yaml.safe_dump({**scenario, "spec": spec | drawn}))
             self.call("run", file, *self.list_load_options(), "--out", out, program=self.options.nemesis)
@@ -203,7 +207,8 @@ class Bench:
 
     def measure_namespace(self, arguments: Sequence[str], locustfile: Path, repair: Path | None) -> Record:
         """Searches a namespace in up to `--calls` calls, and runs the reproducers after the repair."""
-        load, calls = ["--locustfile", str(locustfile)], []
+        load = ["--locustfile", str(locustfile)]
+        calls = []
 
         def is_done(results: Results) -> bool:
             is_decided = bool(results.singles) and all(result.is_decided for result in results.singles)
@@ -224,7 +229,8 @@ class Bench:
         """Deploys and searches an app. Its last workload starts last, as it may not wait for the others."""
         manifests = list(yaml.safe_load_all((app / "k8s.yaml").read_text()))
         deployments = [manifest for manifest in manifests if manifest["kind"] == "Deployment"]
-        dependencies, repair = self.folder / "dependencies.yaml", None
+        dependencies = self.folder / "dependencies.yaml"
+        repair = None
         dependencies.write_text(yaml.safe_dump_all(other for other in manifests if other != deployments[-1]))
         for deployment in deployments:
             if deployment["metadata"]["name"] == self.options.fix:

@@ -37,7 +37,8 @@ def build_trials(subject: Subject) -> dict[str, list[Trial]]:
     """Returns the trials of each way of applying the faults."""
     builder = TrialBuilder(subject)
     control = Observation("Pass", Path(), 0, traffic=[Traffic("web", "cache", 6379, 1)])
-    full, short = [], []
+    full = []
+    short = []
     for experiment in list_experiments(subject, control, allows_data_loss=False):
         if experiment.shape.name in SHAPES:
             full.append(replace(builder.build(experiment, 1), recovery_s=PROMPT_RECOVERY_S))
@@ -54,7 +55,8 @@ def measure(bench: Bench) -> dict[str, dict[str, object]]:
         subject = discover_subject(kube, "shop", RunRequest(Path("shop")), None, (), has_one_user=True)
     results: dict[str, dict[str, object]] = {}
     for way, trials in build_trials(subject).items():
-        started, verdicts = time.monotonic(), []
+        started = time.monotonic()
+        verdicts = []
         for number, trial in enumerate(trials):
             file = bench.folder / f"{way}-{number}.yaml"
             file.write_text(yaml.safe_dump(trial.write_into(subject.source.written, "pace", None)))

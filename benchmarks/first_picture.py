@@ -75,14 +75,17 @@ async def measure(rounds: int, faultlab: Path, home: Path) -> dict[str, list[int
     driver = load_driver()
     if not driver["CHROMIUM"] or not (FOLDER / "learn" / "stored.json").is_file():
         raise SystemExit("this needs Chromium, and the site: make docs")
-    challenges, lessons = load_challenges(), play.build_contents().first_path
-    app, measured = web.Application(), defaultdict(list)
+    challenges = load_challenges()
+    lessons = play.build_contents().first_path
+    app = web.Application()
+    measured = defaultdict(list)
     app.add_routes(Manual().routes())
     async with TestServer(app) as server:
         site = server.make_url("/manual/learn/index.html")
         with driver["chromium_process"](home) as port:
             for number in range(rounds):
-                challenge, lesson = challenges[number % len(challenges)], lessons[number % len(lessons)]
+                challenge = challenges[number % len(challenges)]
+                lesson = lessons[number % len(lessons)]
                 start = Start(system=challenge.system, challenge=challenge.name)
                 for name, measure_one, arguments in (
                     ("localSandboxMs", measure_command, (faultlab, "sandbox", challenge.name)),

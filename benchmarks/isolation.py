@@ -19,7 +19,9 @@ from faultlab.history import Event, encode_event
 
 from common.arguments import file_argument
 
-CLIENTS, KEYS, WRITES_PER_KEY = 10, 10, 32
+CLIENTS = 10
+KEYS = 10
+WRITES_PER_KEY = 32
 KEPT_KEYS = 100 * KEYS
 STALE_SHARE = 0.01
 
@@ -29,8 +31,10 @@ def history(count: int, model: str, stale: bool) -> Iterator[Event]:
 
     They are strictly serializable, unless `stale` lets a few reads miss the latest write.
     """
-    rng, clock = random.Random(1), itertools.count()
-    keys, offered = list(range(KEYS)), [0] * KEYS
+    rng = random.Random(1)
+    clock = itertools.count()
+    keys = list(range(KEYS))
+    offered = [0] * KEYS
     lists: defaultdict[int, list[int]] = defaultdict(list)
 
     def draw(slot: int) -> list[Any]:
@@ -38,7 +42,8 @@ def history(count: int, model: str, stale: bool) -> Iterator[Event]:
             return ["r", keys[slot], None]
         if offered[slot] == WRITES_PER_KEY:
             lists.pop(keys[slot] - KEPT_KEYS, None)
-            keys[slot], offered[slot] = keys[slot] + KEYS, 0
+            keys[slot] = keys[slot] + KEYS
+            offered[slot] = 0
         offered[slot] += 1
         return ["append" if model == "list-append" else "w", keys[slot], offered[slot]]
 
@@ -96,7 +101,8 @@ def measure(path: Path, count: int, model: str, level: str) -> dict[str, Any]:
     _, status, usage = os.wait4(child, 0)
     verdicts = {code: verdict for verdict, code in EXIT_CODES.items()}
     verdict = verdicts.get(os.waitstatus_to_exitcode(status), "killed")
-    rate, load = count / (usage.ru_utime + usage.ru_stime), os.getloadavg()[0]
+    rate = count / (usage.ru_utime + usage.ru_stime)
+    load = os.getloadavg()[0]
     figures = f"{rate:,.0f} per CPU s, {usage.ru_maxrss >> 10} MiB, load {load:.1f}"
     print(f"{count:,} {level}: {verdict}, {figures}", flush=True)
     return {"count": count, "level": level, "verdict": verdict, "perCpuSecond": rate, "KiB": usage.ru_maxrss}

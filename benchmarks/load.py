@@ -103,13 +103,13 @@ def _measure(arguments: argparse.Namespace, directory: Path) -> dict[str, list[R
 def _round(process: Process, done: Callable[[], int], seconds: float) -> Round:
     await_that(lambda: done() > 0, "the first operation")
     time.sleep(SETTLE_S)
-    began_s, before, cpu_before_s = time.monotonic(), done(), _cpu_s(process.pid)
+    began_s = time.monotonic()
+    before = done()
+    cpu_before_s = _cpu_s(process.pid)
     time.sleep(seconds)
-    took_s, operations, cpu_s = (
-        time.monotonic() - began_s,
-        done() - before,
-        _cpu_s(process.pid) - cpu_before_s,
-    )
+    took_s = time.monotonic() - began_s
+    operations = done() - before
+    cpu_s = _cpu_s(process.pid) - cpu_before_s
     return Round(operations / took_s, cpu_s / operations * 1e6, cpu_s / took_s)
 
 

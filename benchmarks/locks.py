@@ -64,7 +64,10 @@ def main() -> None:
     parser.add_argument("--json", type=file_argument, help="write the results here")
     arguments = parser.parse_args()
     if arguments.quick:
-        arguments.rounds, arguments.count, arguments.clients, arguments.seconds = 1, 20, [1, 5], 0.5
+        arguments.rounds = 1
+        arguments.count = 20
+        arguments.clients = [1, 5]
+        arguments.seconds = 0.5
     end_descendants_with_me()
     console = Console(width=140, highlight=False)
     document: dict[str, object] = {}
@@ -95,8 +98,10 @@ def main() -> None:
 @contextmanager
 def _servers(name: str) -> Iterator[dict[str, list[int]]]:
     """The client ports of each kind of lock, the leader's first."""
-    redis, etcd = executable("redis"), executable("etcd")
-    ports, directory = free_ports(5), Path(name)
+    redis = executable("redis")
+    etcd = executable("etcd")
+    ports = free_ports(5)
+    directory = Path(name)
     with ExitStack() as stack:
         for port in ports:
             options = ["--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", name]

@@ -49,7 +49,8 @@ def lengthen(short: Path, long: Path, operations: int) -> int:
     shutil.copytree(short, long, dirs_exist_ok=True)
     events = [event for event in read_events(short / HISTORY_FILE) if isinstance(event.process, int)]
     per_copy = sum(event.type == "invoke" for event in events)
-    copies, period_ns = -(-operations // per_copy), events[-1].time + 1_000_000
+    copies = -(-operations // per_copy)
+    period_ns = events[-1].time + 1_000_000
     write_events(long / HISTORY_FILE, repeated(events, copies, period_ns))
     record = read_record(short)
     settled = next(phase.started_at for phase in record.phases if phase.name == "Settle")
@@ -96,7 +97,8 @@ def repeated(events: list[Event], copies: int, period_ns: int) -> Iterator[Event
 
 def measure(*arguments: str) -> dict[str, Any]:
     """Runs `faultlab` once. CPU time includes its workers."""
-    before, peak = os.times(), 0
+    before = os.times()
+    peak = 0
     with psutil.Popen([FAULTLAB, *arguments], stdout=subprocess.DEVNULL) as process:
         while process.poll() is None:
             with suppress(psutil.NoSuchProcess):
@@ -115,7 +117,8 @@ def measure(*arguments: str) -> dict[str, Any]:
 
 def compare(run: Path, rounds: int) -> dict[str, Any]:
     """Alternates the two commands. A ratio is taken within each round, because a machine's speed drifts."""
-    judged, checked = [], []
+    judged = []
+    checked = []
     for _ in range(rounds):
         judged.append(measure("judge", str(run)))
         checked.append(measure("check", str(run / HISTORY_FILE), "--model", "mixed"))
@@ -148,7 +151,8 @@ def main() -> None:
 
     runs: list[dict[str, Any]] = []
     with tempfile.TemporaryDirectory(prefix="faultlab-long-run-") as folder:
-        short, long = Path(folder, "short"), Path(folder, "long")
+        short = Path(folder, "short")
+        long = Path(folder, "long")
         simulate = ["run", "raft-leader-partition", "--world", "simulation", "--no-open", "--out", str(short)]
         simulate += ["--set=load.arrival.operationsPerSecond=600"]
         simulate += ["--set=load.mix={read: 40, write: 45, cas: 15}"]

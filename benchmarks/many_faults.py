@@ -76,7 +76,8 @@ def write_run(folder: Path, requests: int) -> int:
 def served(requests: int) -> Iterator[Event]:
     chance = random.Random(1)
     for number in range(requests):
-        user, start_ns = number % USERS, number * NS_PER_S // PER_SECOND
+        user = number % USERS
+        start_ns = number * NS_PER_S // PER_SECOND
         yield Event(user, "invoke", "request", "GET /notes", None, start_ns)
         yield Event(user, "ok", "request", "GET /notes", 200, start_ns + chance.randint(1, 9) * NS_PER_MS)
 

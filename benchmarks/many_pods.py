@@ -82,7 +82,8 @@ class Bench:
     """The benchmark's namespace."""
 
     def __init__(self, kube: Kube, usage: Callable[[], Usage]) -> None:
-        self.kube, self.usage = kube, usage
+        self.kube = kube
+        self.usage = usage
         self.namespace = f"bench-{secrets.token_hex(3)}"
 
     def create(self, manifest: Document) -> str:

@@ -26,7 +26,8 @@ def main() -> None:
     parser.add_argument("--rate", type=int, default=15_000, help="operations a second")
     parser.add_argument("--seconds", type=int, default=20, help="of load, not of waiting")
     arguments = parser.parse_args()
-    chance, space = Random(1), TokenSpace()
+    chance = Random(1)
+    space = TokenSpace()
     keys = [b"user:%06d" % number for number in range(KEYS)]
     weights = list(accumulate((rank + 1) ** -0.99 for rank in range(KEYS)))
     a_slice = [

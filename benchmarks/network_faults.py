@@ -78,7 +78,8 @@ def stream(source: Pod, target: Pod) -> tuple[list[Arrival], float]:
 
 async def accuracy(lab: NetworkLab, spec: dict[str, Any]) -> dict[str, float]:
     await lab.inject(*([lab.fault(**spec)] if spec else []))
-    meter, rounds = CpuMeter(lab.shaper), []
+    meter = CpuMeter(lab.shaper)
+    rounds = []
     for _ in range(ROUNDS):
         meter.read_s()
         arrivals, sent_per_s = stream(*lab.node.pods[:2])
@@ -119,14 +120,17 @@ async def timing(lab: NetworkLab) -> dict[str, float]:
 
 
 def random_faults(lab: NetworkLab, count: int, chance: random.Random) -> list[Any]:
-    names, effects = [pod.ref.name for pod in lab.node.pods], list(EFFECTS.values())
+    names = [pod.ref.name for pod in lab.node.pods]
+    effects = list(EFFECTS.values())
     return [lab.fault(of={"members": [chance.choice(names)]}, **chance.choice(effects)) for _ in range(count)]
 
 
 async def idle_cost(lab: NetworkLab) -> dict[str, float]:
     """Renews 50 faults and reads their counters as often as the operator does."""
     assert lab.node.agent is not None
-    faults, meter, seconds = random_faults(lab, 50, random.Random(1)), CpuMeter(lab.node.agent.pid), 12
+    faults = random_faults(lab, 50, random.Random(1))
+    meter = CpuMeter(lab.node.agent.pid)
+    seconds = 12
     await lab.inject(*faults)
     meter.read_s()
     for second in range(seconds):
@@ -140,7 +144,8 @@ async def idle_cost(lab: NetworkLab) -> dict[str, float]:
 
 async def leaks(lab: NetworkLab) -> dict[str, float]:
     """Returns the shaper's growth over the second half of 1,000 injections, made twenty at a time."""
-    chance, sizes = random.Random(2), []
+    chance = random.Random(2)
+    sizes = []
     for _ in range(50):
         await lab.inject(*random_faults(lab, 20, chance))
         await heal(lab)

@@ -124,7 +124,8 @@ def judge(folder: Path, values: int) -> dict[str, Any]:
     write_events(folder / HISTORY_FILE, history(values, lost))
     start = wall_time(0)
     killed_ns = lost.stop * (ADDS_PER_READ + 1) // ADDS_PER_READ * STEP_NS
-    killed, healed = wall_time(killed_ns), wall_time(killed_ns + values * STEP_NS // 10)
+    killed = wall_time(killed_ns)
+    healed = wall_time(killed_ns + values * STEP_NS // 10)
     asked = {"target": {"members": ["store-0"]}, "action": "kill"}
     kill = FaultRecord("kill", "ProcessFault", killed, killed, healed, healed, action="kill", spec=asked)
     spec = {
@@ -159,7 +160,9 @@ def wall_time(history_ns: int) -> str:
 
 def history(values: int, lost: range) -> Iterator[Event]:
     """The workload's own mix, and two final reads."""
-    first, stored, now_ns = derive_first_value("bench"), Intervals(), 0
+    first = derive_first_value("bench")
+    stored = Intervals()
+    now_ns = 0
 
     def operation(f: str, value: int | None) -> Iterator[Event]:
         nonlocal now_ns

@@ -133,7 +133,8 @@ def _await_more(answered: Callable[[], int], than: int, what: str) -> None:
 
 
 def _turn(load: Process, answered: Callable[[], int], seconds: float) -> float:
-    requests, cpu_ns = answered(), _cpu_ns(load)
+    requests = answered()
+    cpu_ns = _cpu_ns(load)
     os.kill(load.pid, signal.SIGCONT)
     time.sleep(seconds)
     os.kill(load.pid, signal.SIGSTOP)

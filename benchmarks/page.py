@@ -127,7 +127,8 @@ class Elections:
 
 async def leader_changes(kube: Kube, page: str, rounds: int, folder: Path) -> dict[str, Any]:
     """Milliseconds from each election to the stream and to the screen."""
-    elections, painted = Elections(), {}
+    elections = Elections()
+    painted = {}
     async with AsyncExitStack() as held:
         http = await held.enter_async_context(
             aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None))
@@ -194,7 +195,8 @@ async def crowd(page: str, viewers: int, world_pid: int, seconds: int) -> dict[s
 
             tasks = [asyncio.create_task(watch(number)) for number in range(many)]
             await asyncio.sleep(3)
-            before, began = {program: _cpu_s(pid) for program, pid in watched.items()}, time.monotonic()
+            before = {program: _cpu_s(pid) for program, pid in watched.items()}
+            began = time.monotonic()
             await asyncio.sleep(seconds)
             took = time.monotonic() - began
             results[name] = {

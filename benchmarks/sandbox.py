@@ -53,7 +53,8 @@ def long_session() -> Start:
     """Each round writes, cuts a member off until its timer runs out, and crashes and restarts another."""
     actions = []
     for number in range(80):
-        one, other = f"node-{number % 5}", f"node-{(number + 2) % 5}"
+        one = f"node-{number % 5}"
+        other = f"node-{(number + 2) % 5}"
         actions += [f"write {other}", "wait 100", f"isolate {one}", "wait 650", f"reconnect {one}"]
         actions += [f"crash {other}", "wait 200", f"restart {other}", "heal", "wait 300"]
     return Start(system="raft", actions=tuple(actions))
@@ -85,7 +86,8 @@ async def measure(rounds: int, home: Path) -> dict[str, Any]:
     if not driver["CHROMIUM"] or not (FOLDER / "learn" / "stored.json").is_file():
         raise SystemExit("this needs Chromium, and the site: make docs")
     sessions = {name: Start(system=name) for name in ("raft", "quorum", "paxos")} | {"late": long_session()}
-    app, results = web.Application(), {}
+    app = web.Application()
+    results = {}
     app.add_routes(Manual().routes())
     async with TestServer(app) as server, driver["browser"](home) as browser:
         await browser.send("Page.addScriptToEvaluateOnNewDocument", source=TIMED)

@@ -96,7 +96,8 @@ def main() -> None:
             lab.wait_for_pods("faultlab", 25)
             groups = map_folders(lab)
             for _ in range(COLUMNS):
-                memory, disk = Counter[str](), Counter[str]()
+                memory = Counter[str]()
+                disk = Counter[str]()
                 end = time.monotonic() + options.minutes * 60 / COLUMNS
                 while time.monotonic() < end:
                     time.sleep(SAMPLE_PERIOD_S)

@@ -195,7 +195,8 @@ def main() -> None:
     subjects = [Subject(kind, arguments.concurrency, arguments.hot_items) for kind in arguments.kinds]
     end_descendants_with_me()
     if arguments.highest:
-        first_rate, periods = arguments.first_rate, arguments.periods
+        first_rate = arguments.first_rate
+        periods = arguments.periods
         results = [row for subject in subjects for row in highest_rates(subject, first_rate, periods)]
     else:
         results = at_rates(subjects, arguments.rates, arguments.rounds)

@@ -31,7 +31,8 @@ def build_page() -> str:
     """Returns the page. Raises ValueError if the hand-written parts name a doubt that does not exist."""
     body, _, notes_text = prose("inconclusive").partition(_NOTES)
     notes = dict(re.findall(r"^### (\w+)\n(.*?)(?=^### |\Z)", notes_text, re.M | re.S))
-    names, first_names = list(DOUBTS), _GROUP.findall(body)
+    names = list(DOUBTS)
+    first_names = _GROUP.findall(body)
     plain_names = " ".join(_PLAIN_MESSAGES.findall(body)).split()
     body = _PLAIN_MESSAGES.sub("", body)
     if unknown := {*notes, *first_names, *plain_names} - {*names}:

@@ -150,7 +150,8 @@ def _find_stored_run(live: Live, folders: Sequence[Path]) -> Path | None:
 
 def update(folders: Sequence[Path] | None) -> bool:
     """Runs each cell, unless there are `folders`. Returns whether all runs proved something."""
-    kept, proven = results(), True
+    kept = results()
+    proven = True
     with tempfile.TemporaryDirectory(prefix="faultlab-isolation-") as scratch:
         for level, live in cells():
             try:

@@ -97,7 +97,9 @@ class Netlink:
         self._send([Message(kind, body, _DUMP)])
         entries: list[bytes] = []
         while True:
-            chunk, offset = self._socket.recv(_MAX_CHUNK_BYTES), 0  # Reading one chunk queues the next.
+            # Reading one chunk queues the next.
+            chunk = self._socket.recv(_MAX_CHUNK_BYTES)
+            offset = 0
             while offset < len(chunk):
                 length, reply_kind = _HEADER.unpack_from(chunk, offset)[:2]
                 entry = chunk[offset + _HEADER.size : offset + length]

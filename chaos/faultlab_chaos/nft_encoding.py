@@ -7,15 +7,28 @@ from typing import Final
 from faultlab_chaos.netlink import ACK, CREATE, Message, attribute, nested
 
 SUBSYSTEM: Final = 10
-NEW_TABLE, GET_TABLE, DELETE_TABLE, NEW_CHAIN, NEW_RULE = 0, 1, 2, 3, 6
-NEW_SET, GET_SET, NEW_ELEMENTS, GET_ELEMENTS, DELETE_ELEMENTS = 9, 10, 12, 13, 14
+NEW_TABLE = 0
+GET_TABLE = 1
+DELETE_TABLE = 2
+NEW_CHAIN = 3
+NEW_RULE = 6
+NEW_SET = 9
+GET_SET = 10
+NEW_ELEMENTS = 12
+GET_ELEMENTS = 13
+DELETE_ELEMENTS = 14
 TABLE_OWNER: Final = 0x2
 """The kernel deletes a table with this flag when the socket that made it is closed."""
 SET_TIMEOUT: Final = 0x10
 REGISTER: Final = 1
-NETWORK_HEADER, TRANSPORT_HEADER = 1, 2
-EQUAL, NOT_EQUAL, AT_MOST, AT_LEAST = 0, 1, 3, 5
-DROP, ACCEPT = 0, 1
+NETWORK_HEADER = 1
+TRANSPORT_HEADER = 2
+EQUAL = 0
+NOT_EQUAL = 1
+AT_MOST = 3
+AT_LEAST = 5
+DROP = 0
+ACCEPT = 1
 HEADER: Final = struct.Struct("!BBH")
 """The start of every message: the family, a version and a resource id."""
 _BATCH_BEGIN, _BATCH_END = 0x10, 0x11

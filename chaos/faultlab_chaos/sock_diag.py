@@ -11,10 +11,15 @@ from faultlab_chaos.netlink import Netlink, parse_attributes
 
 SOCK_DIAG: Final = 4
 """The protocol of the `Netlink` that these functions take."""
-ESTABLISHED, SYN_SENT, LISTEN = 1, 2, 10
+ESTABLISHED = 1
+SYN_SENT = 2
+LISTEN = 10
 
 _BY_FAMILY: Final = 20
-_TCP_INFO, _V6_ONLY, _SOCKET_OPTIONS, _TRANSPARENT = 2, 11, 22, 0x20
+_TCP_INFO = 2
+_V6_ONLY = 11
+_SOCKET_OPTIONS = 22
+_TRANSPARENT = 0x20
 _GONE: Final = (errno.ENOENT, errno.ESTALE)
 _REQUEST: Final = struct.Struct("=BBBxI48s")
 """`inet_diag_req_v2`: family, protocol, extensions, states, and the socket's id."""
@@ -62,7 +67,8 @@ class TcpSocket(NamedTuple):
 
 def iter_tcp_sockets(netlink: Netlink, states: Iterable[int], own_port: int = 0) -> Iterator[TcpSocket]:
     """Yields the TCP sockets that are in one of these states on `own_port`, or on any port if that is 0."""
-    mask, socket_id = sum(1 << state for state in states), _ID.pack(own_port, 0, b"", b"")
+    mask = sum(1 << state for state in states)
+    socket_id = _ID.pack(own_port, 0, b"", b"")
     for family in (socket.AF_INET, socket.AF_INET6):
         yield from map(_parse, netlink.dump(_BY_FAMILY, _encode_request(family, socket_id, mask)))
 

@@ -45,7 +45,8 @@ def read_concepts() -> list[Concept]:
         title, _, body = section.partition("\n")
         for paragraph in re.split(r"\n *- |\n\n", body):
             text = " ".join(paragraph.removeprefix("- ").split())
-            terms, scenarios = re.findall(r"\*\*(.+?)\*\*", text), re.findall(r"`(.+?)`", text)
+            terms = re.findall(r"\*\*(.+?)\*\*", text)
+            scenarios = re.findall(r"`(.+?)`", text)
             if terms:
                 without_links = re.sub(r"\[(.+?)\]\(.+?\)", r"\1", text)
                 parsed_concepts.append(

@@ -88,7 +88,8 @@ class StorePodFinder:
 
     def _make_own_client_error(self, pod: Document) -> CliError:
         """Returns the error for a pod that runs a public image, whose server needs its own client."""
-        name, image = pod["metadata"]["name"], _find_client_container(pod)["image"]
+        name = pod["metadata"]["name"]
+        image = _find_client_container(pod)["image"]
         program = "sh"
         if _serves_clients(pod) and self._find_protocol(_get_system_kind(pod)) == "postgres":
             program = f"psql -h /tmp -p {CLIENT_PORT} -U postgres"

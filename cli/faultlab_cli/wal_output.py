@@ -37,7 +37,8 @@ def print_report(console: Console, report: WalReport) -> None:
     if report.segments:
         segments = _create_table("Segments", "file", "bytes used>", "of>", "groups>", "entries>", "terms>")
         for segment in report.segments:
-            used, total = f"{segment.bytes_used:,}", f"{segment.bytes_total:,}"
+            used = f"{segment.bytes_used:,}"
+            total = f"{segment.bytes_total:,}"
             ranges = (_format_range(span) for span in (segment.groups, segment.entries, segment.terms))
             segments.add_row(segment.file, used, total, *ranges)
         _print_unfolded(console, segments)

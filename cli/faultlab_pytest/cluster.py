@@ -192,9 +192,11 @@ class Cluster:
         """
         documents: builtins.list[Any]
         if isinstance(manifest, Mapping):
-            source, documents = "the manifest", [dict(manifest)]
+            source = "the manifest"
+            documents = [dict(manifest)]
         elif isinstance(manifest, str) and ("\n" in manifest or manifest.startswith("{")):
-            source, documents = "the manifest", parsing.parse(manifest, "the manifest")
+            source = "the manifest"
+            documents = parsing.parse(manifest, "the manifest")
         elif isinstance(manifest, str | Path):
             source = str(locate(manifest, self._test_folder))
             documents = [*read_manifests(source)]
@@ -237,9 +239,12 @@ class Cluster:
 
         `goal` describes the condition in the error's message.
         """
-        path, deadline = self._build_path(name, namespace), time.monotonic() + timeout_s
+        path = self._build_path(name, namespace)
+        deadline = time.monotonic() + timeout_s
         while True:
-            obstacle, obj, missing = self._find_obstacle(), self._kube.find(path), ""
+            obstacle = self._find_obstacle()
+            obj = self._kube.find(path)
+            missing = ""
             try:
                 if is_met(obj):
                     return obj

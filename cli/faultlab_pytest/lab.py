@@ -241,7 +241,8 @@ class Lab:
 
         Returns its exit code and its standard error.
         """
-        log, errors = self._scratch / "run.log", self._scratch / "run.errors"
+        log = self._scratch / "run.log"
+        errors = self._scratch / "run.errors"
         env = {"FAULTLAB_HOME": str(self._scratch / "world"), "PYTHONIOENCODING": "utf-8"}
         process = Process([*COMMAND, *arguments], log, errors=errors, grace_s=GRACE_S, env=env)
         with log.open(encoding="utf-8", errors="replace") as output:

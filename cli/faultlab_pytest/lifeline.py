@@ -13,7 +13,8 @@ import threading
 import time
 from contextlib import suppress
 
-STOP, KILL = b"s", b"k"
+STOP = b"s"
+KILL = b"k"
 
 
 def _signal_group(program: "subprocess.Popen[bytes]", *, kill: bool) -> None:

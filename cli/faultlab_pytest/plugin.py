@@ -37,7 +37,8 @@ def faultlab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
     from faultlab_pytest.lab import Lab, RunTarget
     from faultlab_pytest.result import FailureExplainer
 
-    config, invocation_dir = request.config, request.config.invocation_params.dir
+    config = request.config
+    invocation_dir = request.config.invocation_params.dir
     kubeconfig = config.getoption("faultlab_kubeconfig")
     target = RunTarget(
         world=config.getoption("faultlab_world"),

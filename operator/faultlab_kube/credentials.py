@@ -135,10 +135,12 @@ def _from_plugin(config: Document, cluster: Document, context: ssl.SSLContext | 
     A client certificate is loaded into `context`. Raises CredentialsError if the plugin fails, or returns
     neither a token nor a certificate.
     """
-    command, output = config["command"], run_plugin(config, cluster)
+    command = config["command"]
+    output = run_plugin(config, cluster)
     try:
         status = json.loads(output)["status"]
-        token, certificate = status.get("token"), status.get("clientCertificateData")
+        token = status.get("token")
+        certificate = status.get("clientCertificateData")
         if certificate and context:
             _load_client_certificate(context, certificate.encode(), status["clientKeyData"].encode())
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError, ssl.SSLError) as error:

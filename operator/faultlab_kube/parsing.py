@@ -121,7 +121,8 @@ def _parse_json(text: str, source: str) -> list[Any]:
     if text.count("[") + text.count("{") > MAX_VALUES:
         return []  # Probably over the limit: the YAML parser stops there, while json would build everything.
     documents: list[Any] = []
-    decoder, position = json.JSONDecoder(), 0
+    decoder = json.JSONDecoder()
+    position = 0
     while start := _NOT_SPACE.search(text, position):
         if start[0] != "{":
             return []
@@ -243,7 +244,8 @@ def _check_expansion(text: str, source: str) -> None:
     for event in yaml.parse(text, _Loader):
         problem = ""
         if isinstance(event, yaml.ScalarEvent):
-            values, characters = values + 1, characters + len(event.value)
+            values = values + 1
+            characters = characters + len(event.value)
             if event.anchor:
                 anchors[event.anchor] = _Size(1, len(event.value))
         elif isinstance(event, yaml.CollectionStartEvent):
@@ -258,7 +260,8 @@ def _check_expansion(text: str, source: str) -> None:
             anchors.clear()
         elif isinstance(event, yaml.AliasEvent):
             if size := anchors.get(event.anchor):
-                values, characters = values + size.values, characters + size.characters
+                values = values + size.values
+                characters = characters + size.characters
             elif any(anchor == event.anchor for anchor, _ in parents):
                 problem = f"the alias *{event.anchor} contains itself"
         if values > MAX_VALUES or characters > MAX_BYTES:

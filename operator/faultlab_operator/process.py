@@ -91,7 +91,8 @@ class Operator:
             ) as kube,
             aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http,
         ):
-            members, loads = MembersHub(http), LoadsHub(http)
+            members = MembersHub(http)
+            loads = LoadsHub(http)
             services = Services(
                 settings=self._settings,
                 clock=self._clock,
@@ -132,7 +133,8 @@ class Operator:
 
     async def _run_until_stopped(self, work: Coroutine[Any, Any, None]) -> None:
         """Runs `work` until it ends or a shutdown signal arrives, then cancels it and lets it clean up."""
-        work_task, stop_task = asyncio.create_task(work), asyncio.create_task(self._stop.wait())
+        work_task = asyncio.create_task(work)
+        stop_task = asyncio.create_task(self._stop.wait())
         await asyncio.wait((work_task, stop_task), return_when=asyncio.FIRST_COMPLETED)
         stop_task.cancel()
         work_task.cancel()  # a no-op if the work has ended

@@ -30,7 +30,8 @@ def _iter_values_below(
     path: tuple[str, ...], node: Any, defaults: dict[str, Any], lines: list[str]
 ) -> Iterator[Value]:
     for key, inner in node.value:
-        default, description = defaults[key.value], _comment(lines[: key.start_mark.line])
+        default = defaults[key.value]
+        description = _comment(lines[: key.start_mark.line])
         if description or not default or not isinstance(default, dict):
             yield Value((*path, key.value), default, description)
         else:

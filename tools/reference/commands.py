@@ -22,7 +22,8 @@ _BOUNDS: Final = (("at least", "min"), ("at most", "max"))
 
 def page() -> str:
     top = typer.main.get_command(app).commands
-    overview, sections = [], []
+    overview = []
+    sections = []
     owners: dict[Row, str] = {}
     for heading, names in COMMANDS.items():
         for name in names:
@@ -69,7 +70,8 @@ def _section(name: str, command: Command, owners: dict[Row, str]) -> str:
     usage += [_argument(parameter) for parameter in shown if not _is_option(parameter)]
     if hasattr(command, "commands"):
         usage.append("[COMMAND]" if command.invoke_without_command else "COMMAND")
-    rows, shared = [], []
+    rows = []
+    shared = []
     for parameter in shown:
         row = (_format_names(parameter), _default(parameter), _describe_parameter(command, parameter))
         if not _is_option(parameter):

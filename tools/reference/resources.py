@@ -102,7 +102,8 @@ def _sections(field: Field) -> Iterator[str]:
 
 def _link_kinds(field: Field) -> str:
     """Links to the kinds of the nested manifest in which the field lies."""
-    manifest, below = field.kind.root, list(field.path)
+    manifest = field.kind.root
+    below = list(field.path)
     while not manifest.nested_kinds:
         manifest = manifest.children[below.pop(0)]
     having = []
@@ -115,7 +116,8 @@ def _link_kinds(field: Field) -> str:
 
 def _fields(parent: Field) -> str:
     """Returns a table of the object's own fields, and links to those that are described elsewhere."""
-    rows, shared = [], []
+    rows = []
+    shared = []
     pairs = [(field, _find_first(field, _identify_field)) for field in parent.children.values()]
     owners = {
         _name_owner(first)
@@ -261,7 +263,8 @@ def _find_shared_rules() -> dict[str, list[str]]:
 
 def _rules(field: Field) -> str:
     """Lists an object's own rules, and links to those of its family."""
-    own, lines = list(field.rules), []
+    own = list(field.rules)
+    lines = []
     for title, rules in _find_shared_rules().items():
         if rules and {*rules} <= {*own}:
             own = [rule for rule in own if rule not in rules]

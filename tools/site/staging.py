@@ -37,10 +37,8 @@ from faultlab_operator.manual.pages import (
 
 MERMAID = PurePosixPath("assets/mermaid.js")
 PLAYER = PurePosixPath("learn/index.html")
-LESSONS_BUTTON, SANDBOX_BUTTON = (
-    ("", "Take the lessons in your browser"),
-    ("#sandbox=raft&pre_vote=false&check_quorum=false", "Open the sandbox"),
-)
+LESSONS_BUTTON = ("", "Take the lessons in your browser")
+SANDBOX_BUTTON = ("#sandbox=raft&pre_vote=false&check_quorum=false", "Open the sandbox")
 LEAD_TO_PLAYER = {
     "docs/README.md": (LESSONS_BUTTON, SANDBOX_BUTTON),
     "docs/course.md": (LESSONS_BUTTON, SANDBOX_BUTTON),

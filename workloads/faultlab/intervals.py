@@ -30,7 +30,8 @@ class Intervals:
 
     def add(self, value: int) -> None:
         """Adds a value, and merges the ranges that it joins."""
-        firsts, lasts = self._firsts, self._lasts
+        firsts = self._firsts
+        lasts = self._lasts
         index = bisect_right(firsts, value)
         if index and value <= lasts[index - 1]:
             return

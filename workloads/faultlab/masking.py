@@ -417,7 +417,8 @@ class Masker:
             if password is not None and password not in _NO_PASSWORDS:
                 yield login.span(2)
         for parameter in _PARAMETER.finditer(text):
-            name, value = unquote(parameter[1]), parameter[2]
+            name = unquote(parameter[1])
+            value = parameter[2]
             is_api_key = name == "key" and len(value) >= _MIN_API_KEY_LENGTH
             if is_api_key or _SIGNATURES.fullmatch(name) or self.is_secret_value(name, value):
                 yield parameter.span(2)
@@ -543,7 +544,8 @@ def _iter_block_items(text: str, key: re.Match[str]) -> Iterator[Span]:
     """Yields the items of the YAML list after this key, up to the first that is not a single value."""
     position = key.end()
     while line := _LINE.match(text, position):
-        position, value = line.end(), line["text"].partition(" #")[0].rstrip()
+        position = line.end()
+        value = line["text"].partition(" #")[0].rstrip()
         if not value or value.startswith("#"):
             continue
         is_mapping = not value.startswith(("'", '"')) and (": " in value or value.endswith(":"))
@@ -555,7 +557,8 @@ def _iter_block_items(text: str, key: re.Match[str]) -> Iterator[Span]:
 
 def _list_escaped_forms(value: str) -> set[str]:
     """Returns the value itself, and its escaped forms within a string of JSON, Python or HTML."""
-    as_json, data = json.dumps(value)[1:-1], value.encode(errors="replace")
+    as_json = json.dumps(value)[1:-1]
+    data = value.encode(errors="replace")
     forms = {value, as_json, as_json.replace("/", "\\/"), json.dumps(value, ensure_ascii=False)[1:-1]}
     # Python escapes a single quote only in a string that has a double quote too.
     forms |= {repr(value)[1:-1], repr(value + '"')[1:-2], repr(data)[2:-1], repr(data + b'"')[2:-2]}

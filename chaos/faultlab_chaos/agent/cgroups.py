@@ -44,7 +44,8 @@ def parse_membership(cgroups: str) -> Membership | None:
 
     Returns None for conmon, and for a process in no pod or container.
     """
-    pod, containers = "", dict[str, None]()
+    pod = ""
+    containers = dict[str, None]()
     for line in cgroups.splitlines():
         for name in _SEPARATOR.split(line.split(":", 2)[-1]):
             if match := _CONTAINER.fullmatch(name):

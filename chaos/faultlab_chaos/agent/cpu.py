@@ -24,7 +24,8 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
                 pod_of_network[_read_netns_inode(proc, container.pid)] = pod.name
     pods_s = dict.fromkeys(pod_of_network.values(), 0.0)
     pids: dict[str, list[int]] = {pod_name: [] for pod_name in pods_s}
-    agent_s, agent_pids = 0.0, read_process_tree(os.getpid())
+    agent_s = 0.0
+    agent_pids = read_process_tree(os.getpid())
     for pid in (int(name) for name in os.listdir(proc) if name.isdigit()):
         with suppress(OSError):  # It has just ended.
             if pid in agent_pids:

@@ -92,10 +92,12 @@ def search_process(pid: int, written_since_s: float, forked_at_s: float = 0) -> 
 
     `written_since_s` is a little before the container's start, and `forked_at_s` is when its process began.
     """
-    mounts, deadline = _read_mounts(pid), time.monotonic() + SEARCH_TIMEOUT_S
+    mounts = _read_mounts(pid)
+    deadline = time.monotonic() + SEARCH_TIMEOUT_S
     files: dict[tuple[str, str], DataFile] = {}
     plain_files: dict[str, DataFile] = {}
-    unfinished, has_durability_off = [], False
+    unfinished = []
+    has_durability_off = False
     for mount in sorted(point for point, use in mounts.items() if use != "other"):
         since_s = written_since_s if mount == "/" else 0
         is_settings = mounts[mount] == "settings"
@@ -111,7 +113,8 @@ def search_process(pid: int, written_since_s: float, forked_at_s: float = 0) -> 
                     plain_files.setdefault(mount, DataFile(PLAIN, _make_printable(path), mount))
         except OSError:
             unfinished.append(mount)
-    programs, has_unlogged_redis = set(), False
+    programs = set()
+    has_unlogged_redis = False
     for process in read_process_tree(pid):
         with suppress(FileNotFoundError, ProcessLookupError):
             program = Path(f"/proc/{process}/comm").read_text(errors="replace").strip()
@@ -208,7 +211,8 @@ class _Walk:
             raise TimeoutError
         # O_PATH opens nothing yet, so the container cannot put a device or a pipe in the file's place.
         with suppress(FileNotFoundError), _open(name, os.O_PATH | os.O_NOFOLLOW, parent) as handle:
-            status, reopened = os.fstat(handle), f"/proc/self/fd/{handle}"
+            status = os.fstat(handle)
+            reopened = f"/proc/self/fd/{handle}"
             if stat.S_ISDIR(status.st_mode):
                 with _open(reopened, os.O_RDONLY) as directory, os.scandir(directory) as entries:
                     for entry in entries:

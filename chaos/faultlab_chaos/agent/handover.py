@@ -74,10 +74,8 @@ class ApiServer:
     ) -> "ApiServer":
         """Reads the environment variables that kubelet sets. Outside a pod, the result's `url` is empty."""
         variables = os.environ if environment is None else environment
-        host, port = (
-            variables.get("KUBERNETES_SERVICE_HOST", ""),
-            variables.get("KUBERNETES_SERVICE_PORT", "443"),
-        )
+        host = variables.get("KUBERNETES_SERVICE_HOST", "")
+        port = variables.get("KUBERNETES_SERVICE_PORT", "443")
         namespace = variables.get("POD_NAMESPACE", "") or _read_text_or_empty(
             service_account_dir / "namespace"
         )

@@ -31,11 +31,24 @@ Conntrack hooks at -200 and the raw table at -300, so packets of established con
 """
 _TABLE: Final = 1
 """The attribute that names the table, in every type of message."""
-_SET_NAME, _SET_FLAGS, _SET_KEY_TYPE, _SET_KEY_LENGTH, _SET_ID, _SET_USER_DATA = 2, 3, 4, 5, 10, 13
-_CHAIN_NAME, _CHAIN_HOOK, _CHAIN_POLICY, _CHAIN_TYPE = 3, 4, 5, 7
-_RULE_CHAIN, _RULE_EXPRESSIONS = 2, 4
-_ELEMENTS, _ELEMENT_KEY, _ELEMENT_TIMEOUT, _ELEMENT_EXPIRATION = 3, 1, 4, 5
-_LIST_ITEM, _DATA_VALUE = 1, 1
+_SET_NAME = 2
+_SET_FLAGS = 3
+_SET_KEY_TYPE = 4
+_SET_KEY_LENGTH = 5
+_SET_ID = 10
+_SET_USER_DATA = 13
+_CHAIN_NAME = 3
+_CHAIN_HOOK = 4
+_CHAIN_POLICY = 5
+_CHAIN_TYPE = 7
+_RULE_CHAIN = 2
+_RULE_EXPRESSIONS = 4
+_ELEMENTS = 3
+_ELEMENT_KEY = 1
+_ELEMENT_TIMEOUT = 4
+_ELEMENT_EXPIRATION = 5
+_LIST_ITEM = 1
+_DATA_VALUE = 1
 _COMMENT: Final = 7
 """The type of a set's comment within its user data, as libnftnl defines it."""
 _MAX_COMMENT_BYTES: Final = 250

@@ -70,7 +70,8 @@ class _Target:
         """The combined report of all attachments, including the current one."""
         if self.attachment is None:
             return self.earlier
-        earlier, current = self.earlier, self.attachment.report
+        earlier = self.earlier
+        current = self.attachment.report
         counters = Counter(earlier.counters)
         counters.update(current.counters)
         return Report(
@@ -85,7 +86,8 @@ class _Target:
         """Ends the tracer's effect, if there is one, and keeps the effect's results in `earlier`."""
         if self.attachment is not None:
             self.attachment.end()
-            self.earlier, self.attachment = self.total, None
+            self.earlier = self.total
+            self.attachment = None
 
 
 class TracedInjector(Generic[InjectionT]):
@@ -146,7 +148,8 @@ class TracedInjector(Generic[InjectionT]):
             if key not in self._targets or self._targets[key].ended:  # The next round has the same id.
                 self._targets[key] = _Target(pod)
             target = self._targets[key]
-            target.pod, target.until = pod, time.monotonic() + injection.lease_ms / 1000
+            target.pod = pod
+            target.until = time.monotonic() + injection.lease_ms / 1000
             error = target.error = self._maintain(injection, target, found[container_only(pod)])
             states.append(InjectionState(injection.id, owner, pod, not error, error, injection.lease_ms))
         return states
@@ -232,7 +235,8 @@ class TracedInjector(Generic[InjectionT]):
                 )
             except ChaosError as error:
                 return str(error)
-            target.container, target.effect = container, name
+            target.container = container
+            target.effect = name
         else:
             target.attachment.renew(injection.lease_ms)
         if target.total.problem:

@@ -87,7 +87,8 @@ class MessageCounter:
         for connection in self._connections.values():
             if connection.size and abs(now_s - connection.began_s) > MESSAGE_WINDOW_S:
                 self._finish_message(connection)
-        flows, self._flows = self._flows, defaultdict(FlowCounts)
+        flows = self._flows
+        self._flows = defaultdict(FlowCounts)
         return flows
 
     def _add_packet(self, packet: Packet) -> None:
@@ -97,15 +98,15 @@ class MessageCounter:
         """
         head = packet.head
         if head[0] >> 4 == 6:
-            protocol, start, address = head[6], 40, head[24:40] if packet.sent else head[8:24]
+            protocol = head[6]
+            start = 40
+            address = head[24:40] if packet.sent else head[8:24]
         elif int.from_bytes(head[6:8]) & 0x1FFF:
             return  # A later fragment of a datagram that has been counted.
         else:
-            protocol, start, address = (
-                head[9],
-                (head[0] & 15) * 4,
-                head[16:20] if packet.sent else head[12:16],
-            )
+            protocol = head[9]
+            start = (head[0] & 15) * 4
+            address = head[16:20] if packet.sent else head[12:16]
         if protocol not in (socket.IPPROTO_TCP, socket.IPPROTO_UDP):
             self._count_message(FlowKey(address, 0, False, ""), packet.sent, max(packet.length - start, 1))
             return
@@ -145,7 +146,8 @@ class MessageCounter:
         if connection.sent != packet.sent or packet.time_s - connection.began_s > MESSAGE_WINDOW_S:
             self._finish_message(connection)
         if not connection.size:
-            connection.sent, connection.began_s = packet.sent, packet.time_s
+            connection.sent = packet.sent
+            connection.began_s = packet.time_s
             if packet.head[payload_at : payload_at + len(_HTTP_RESPONSE)] == _HTTP_RESPONSE:
                 self._flows[connection.flow].is_http = True
             if _SCRAPE_REQUEST.match(packet.head, payload_at):
@@ -182,7 +184,8 @@ class MessageCounter:
     def _count_message(self, flow: FlowKey, sent: bool, size: int, *, is_scrape: bool = False) -> None:
         """Counts one message of a flow by direction and size, or as `OTHER_SIZE` past `MAX_SIZES` sizes."""
         self._flows[flow].payload_bytes += size
-        sizes, size = self._flows[flow].sizes, SCRAPE if is_scrape else size
+        sizes = self._flows[flow].sizes
+        size = SCRAPE if is_scrape else size
         has_room = size <= 0 or (sent, size) in sizes or len(sizes) < MAX_SIZES
         sizes[sent, size if has_room else OTHER_SIZE] += 1
 

@@ -113,7 +113,8 @@ def _take_reading(meter: _Meter) -> MeterReading:
     flows: list[Flow] = []
     for key, flow in meter.counter.count(packets, time.time()).items():
         counts = tuple(Count(sent, size, round(count * scale)) for (sent, size), count in flow.sizes.items())
-        peer, connections = _format_peer(key.address), len(flow.connections) or 1
+        peer = _format_peer(key.address)
+        connections = len(flow.connections) or 1
         payload_bytes = round(flow.payload_bytes * scale)
         flows.append(
             Flow(

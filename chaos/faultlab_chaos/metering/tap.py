@@ -16,7 +16,11 @@ FRAMES: Final = 256
 _FRAME_BYTES: Final = 256
 _BLOCK_BYTES: Final = max(mmap.PAGESIZE, 4096)
 _ALL_PROTOCOLS: Final = 3
-_SOL_PACKET, _RX_RING, _STATISTICS, _VERSION, _TPACKET_V2 = 263, 5, 6, 10, 1
+_SOL_PACKET = 263
+_RX_RING = 5
+_STATISTICS = 6
+_VERSION = 10
+_TPACKET_V2 = 1
 _ATTACH_FILTER: Final = 26
 _HEADER: Final = struct.Struct("=IIIxxHII18xB")
 """`tpacket2_hdr` (status, length, captured length, offset, seconds, nanoseconds), and the packet's type from
@@ -24,12 +28,26 @@ the `sockaddr_ll` that follows it."""
 _FILLED: Final = 1
 
 # Classic BPF: the opcodes of linux/filter.h.
-_WORD, _BYTE_AT, _LENGTH = 0x20, 0x30, 0x80
-_WORD_AFTER_X, _HALF_AFTER_X, _BYTE_AFTER_X = 0x40, 0x48, 0x50
-_SET_X, _SET_X_TO_IPV4_HEADER, _COPY_TO_X = 0x01, 0xB1, 0x07
-_SHIFT_RIGHT, _AND, _ADD_X = 0x74, 0x54, 0x0C
-_IF_EQUAL, _IF_AT_LEAST, _IF_ANY_BIT, _IF_ABOVE_X, _RETURN = 0x15, 0x35, 0x45, 0x2D, 0x06
-_ETHERTYPE, _DEVICE_TYPE, _LOOPBACK = 0xFFFFF000, 0xFFFFF01C, 772
+_WORD = 0x20
+_BYTE_AT = 0x30
+_LENGTH = 0x80
+_WORD_AFTER_X = 0x40
+_HALF_AFTER_X = 0x48
+_BYTE_AFTER_X = 0x50
+_SET_X = 0x01
+_SET_X_TO_IPV4_HEADER = 0xB1
+_COPY_TO_X = 0x07
+_SHIFT_RIGHT = 0x74
+_AND = 0x54
+_ADD_X = 0x0C
+_IF_EQUAL = 0x15
+_IF_AT_LEAST = 0x35
+_IF_ANY_BIT = 0x45
+_IF_ABOVE_X = 0x2D
+_RETURN = 0x06
+_ETHERTYPE = 0xFFFFF000
+_DEVICE_TYPE = 0xFFFFF01C
+_LOOPBACK = 772
 SYN: Final = 0x02
 
 

@@ -154,7 +154,8 @@ class Connection(Link):
 
         Also resets the connection if its buffers grow while the relay holds more than `MAX_BUFFERED_BYTES`.
         """
-        caller, server = self._caller_end, self._server_end
+        caller = self._caller_end
+        server = self._server_end
         if caller.error and not (self._session is not None and self._session.has_delayed_request()):
             self._begin_reset()
         # A server that has closed rejects further bytes with a reset, and the caller must learn of that.
@@ -175,7 +176,8 @@ class Connection(Link):
         buffered += len(self.server.inbox) + len(self.server.outbox)
         if self._session is not None:
             buffered += self._session.buffered
-        growth, self._buffered = buffered - self._buffered, buffered
+        growth = buffered - self._buffered
+        self._buffered = buffered
         self._shared.buffered += growth
         if growth > 0 and self._shared.buffered > MAX_BUFFERED_BYTES:
             self.rules.counts.refused_connections += 1
@@ -192,7 +194,8 @@ class Connection(Link):
 
     def _end_session(self) -> None:
         """Closes and forgets the current session, if there is one. The sockets stay open."""
-        session, self._session = self._session, None
+        session = self._session
+        self._session = None
         if session is not None:
             session.close()
 

@@ -49,7 +49,8 @@ class Peer:
 
     def take(self, count: int) -> bytes:
         """Removes and returns up to `count` bytes from the start of the inbox."""
-        taken, self.inbox = self.inbox[:count], self.inbox[count:]
+        taken = self.inbox[:count]
+        self.inbox = self.inbox[count:]
         return taken
 
 

@@ -28,7 +28,8 @@ class ProtocolDetector(Session):
         `MAX_HOLDBACK_S`.
         """
         link = self._link
-        request, greeting = link.caller.inbox, link.server.inbox
+        request = link.caller.inbox
+        greeting = link.server.inbox
         if request.startswith(PREFACE):
             return Http2(link)
         if request.startswith(_TLS_HANDSHAKE):

@@ -102,7 +102,8 @@ class Relay:
 
         A repeat only moves the deadline.
         """
-        was_draining, self._drain_until = self._drain_until is not None, until
+        was_draining = self._drain_until is not None
+        self._drain_until = until
         if was_draining:
             return
         for listener in self._listeners:

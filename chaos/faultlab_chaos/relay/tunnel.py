@@ -15,7 +15,8 @@ class Tunnel(Session):
 
     def step(self) -> None:
         """Passes waiting bytes on in both directions, and counts the connection as unreadable."""
-        caller, server = self._link.caller, self._link.server
+        caller = self._link.caller
+        server = self._link.server
         if caller.inbox or server.inbox:
             self._unreadable.record_traffic()
         pass_on(caller, server)

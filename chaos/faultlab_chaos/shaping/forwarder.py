@@ -30,12 +30,19 @@ interface and packet type.
 """
 
 _SOL_PACKET: Final = 263
-_RX_RING, _STATISTICS, _COPY_THRESH, _VERSION, _QDISC_BYPASS = 5, 6, 7, 10, 20
-_SO_SNDBUFFORCE, _SO_RCVBUFFORCE = 32, 33
+_RX_RING = 5
+_STATISTICS = 6
+_COPY_THRESH = 7
+_VERSION = 10
+_QDISC_BYPASS = 20
+_SO_SNDBUFFORCE = 32
+_SO_RCVBUFFORCE = 33
 _TPACKET_V2: Final = 1
-_STATUS_USER, _STATUS_COPY = 0x1, 0x2
+_STATUS_USER = 0x1
+_STATUS_COPY = 0x2
 _ETH_P_ALL: Final = 0x0003
-_MAC_BYTES, _HEADER_BYTES = 6, 14
+_MAC_BYTES = 6
+_HEADER_BYTES = 14
 
 
 class Destination(NamedTuple):
@@ -95,7 +102,8 @@ class Forwarder:
     def take_dropped(self) -> int:
         """Returns the number of packets that were lost by accident since the last call."""
         _, ring_full = struct.unpack("=II", self._socket.getsockopt(_SOL_PACKET, _STATISTICS, 8))
-        dropped, self._dropped = self._dropped, 0
+        dropped = self._dropped
+        self._dropped = 0
         return int(dropped + ring_full)
 
     def stop(self) -> None:
@@ -105,7 +113,8 @@ class Forwarder:
 
     def run(self) -> None:
         """Reads packets and releases those that are due until `stop`, and then empties the receive ring."""
-        pipeline, watched = self._pipeline, [self._socket.fileno(), self._wake]
+        pipeline = self._pipeline
+        watched = [self._socket.fileno(), self._wake]
         while not self._stopping:
             due = pipeline.next_due
             timeout = None if due is None else max(0.0, due - time.monotonic())

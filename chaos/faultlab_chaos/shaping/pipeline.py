@@ -217,7 +217,8 @@ class Pipeline:
         for index, stage in enumerate(route):
             if stage.healed:
                 continue
-            entering, passing = passing[:_MAX_COPIES], []
+            entering = passing[:_MAX_COPIES]
+            passing = []
             for stage_input in entering:
                 for due, output in stage.admit(stage_input, at):
                     if due <= at:

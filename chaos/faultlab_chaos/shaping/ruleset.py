@@ -47,10 +47,15 @@ _RANGE_SETS: Final = {4: ("ranges4", 7), 16: ("ranges6", 8)}
 _RETURNED: Final = struct.pack("=I", 0xFA01AB00)
 """The mark of a leaving packet that has been through the shaper."""
 _NETDEV: Final = 5
-_SET_INTERVAL, _INTERVAL_END = 0x4, 0x1
-_INGRESS, _EGRESS = 0, 1
+_SET_INTERVAL = 0x4
+_INTERVAL_END = 0x1
+_INGRESS = 0
+_EGRESS = 1
 _LINK_HEADER: Final = 0
-_META_PROTOCOL, _META_MARK, _META_L4PROTO, _META_PKTTYPE = 1, 3, 16, 19
+_META_PROTOCOL = 1
+_META_MARK = 3
+_META_L4PROTO = 16
+_META_PKTTYPE = 19
 _FIRST_LINK_LOCAL_ICMPV6_TYPE: Final = 130
 _ELEMENTS_PER_MESSAGE: Final = 500
 
@@ -68,7 +73,8 @@ def create(detour: Device, devices: Iterable[Device], *, outgoing: bool) -> list
     messages = [_build_message(nft.NEW_TABLE, table, nft.number(2, nft.TABLE_OWNER))]
     for sets, flags in ((_SETS, nft.SET_TIMEOUT), (_RANGE_SETS, nft.SET_TIMEOUT | _SET_INTERVAL)):
         for length, (name, data_type) in sets.items():
-            key, identifier = nft.number(4, data_type) + nft.number(5, length), nft.number(10, len(messages))
+            key = nft.number(4, data_type) + nft.number(5, length)
+            identifier = nft.number(10, len(messages))
             messages.append(
                 _build_message(nft.NEW_SET, table, attribute(2, name), nft.number(3, flags), key, identifier)
             )
@@ -150,8 +156,11 @@ def _build_chain(table: str, device: str, hook: int, rules: Iterable[bytes]) -> 
 
 def _build_ingress_rules(detour: Device) -> list[bytes]:
     """Returns the rules that forward arriving packets to the detour by source address or source port."""
-    forward, ipv4, ipv6 = _forward(detour), _match_ethertype(0x0800), _match_ethertype(0x86DD)
-    tcp, udp = _match_protocol(socket.IPPROTO_TCP), _match_protocol(socket.IPPROTO_UDP)
+    forward = _forward(detour)
+    ipv4 = _match_ethertype(0x0800)
+    ipv6 = _match_ethertype(0x86DD)
+    tcp = _match_protocol(socket.IPPROTO_TCP)
+    udp = _match_protocol(socket.IPPROTO_UDP)
     return [
         nft.meta(_META_PKTTYPE) + nft.compare(bytes([socket.PACKET_HOST]), nft.NOT_EQUAL) + nft.accept(),
         _match_neighbour_discovery() + nft.accept(),

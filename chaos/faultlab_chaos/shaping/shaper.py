@@ -138,10 +138,12 @@ class Shaper:
         for lease in leases:
             wanted.setdefault(_DetourKey.of(lease), []).append(lease)
         failures: list[InjectionState] = []
-        deadline, pods_before = time.monotonic() + _SETUP_BUDGET_S, len(self._pods)
+        deadline = time.monotonic() + _SETUP_BUDGET_S
+        pods_before = len(self._pods)
         # Renewals go first.
         for detour_key in sorted(wanted, key=lambda candidate: candidate not in self._pods):
-            own_leases, is_new = wanted[detour_key], detour_key not in self._pods
+            own_leases = wanted[detour_key]
+            is_new = detour_key not in self._pods
             if is_new and len(self._pods) >= pods_before + _MIN_NEW_PODS and time.monotonic() > deadline:
                 waiting = "it is queued: the node's packet shaper is still preparing other pods"
                 failures += _make_failed_states(owner, own_leases, waiting)
@@ -183,7 +185,8 @@ class Shaper:
         """
         filters: dict[tuple[str, str], Filter] = {}
         for key, lease in leases.items():
-            counters, existing = self._get_counters(lease), pod.filters.get(key)
+            counters = self._get_counters(lease)
+            existing = pod.filters.get(key)
             filters[key] = (
                 existing if existing and existing.try_update(lease.rule) else Filter(lease.rule, counters)
             )
@@ -192,15 +195,19 @@ class Shaper:
                 ended.heal()
             destination = Destination(tuple(filters.values()), pod.detour.name, pod.detour.outgoing)
             self._forwarder.attach(pod.detour.index, destination)
-        pod.leases, pod.filters, pod.changed_at = leases, filters, time.monotonic()
+        pod.leases = leases
+        pod.filters = filters
+        pod.changed_at = time.monotonic()
         timeouts_ms: dict[bytes, int] = {}
-        ranges, ranges_ms = AddressSet(), 0
+        ranges = AddressSet()
+        ranges_ms = 0
         for key, lease in sorted(leases.items(), key=lambda item: item[1].until):  # The longest lease wins.
             sources = [*filters[key].peers, *([dns.PORT.to_bytes(2)] if filters[key].name_server else [])]
             left_ms = int((lease.until - pod.changed_at) * 1000)
             timeouts_ms |= dict.fromkeys(sources, left_ms)
             if filters[key].ranges:
-                ranges, ranges_ms = ranges | filters[key].ranges, left_ms
+                ranges = ranges | filters[key].ranges
+                ranges_ms = left_ms
         pod.detour.divert(timeouts_ms, ranges, ranges_ms)
 
     def _get_counters(self, lease: Lease) -> dict[str, Counter]:

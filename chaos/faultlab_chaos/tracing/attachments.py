@@ -84,7 +84,9 @@ class _Worker:
     def __init__(self, process: "subprocess.Popen[bytes]", container: Container) -> None:
         assert process.stdin is not None
         assert process.stdout is not None
-        self._process, self._input, self._output = process, process.stdin, process.stdout
+        self._process = process
+        self._input = process.stdin
+        self._output = process.stdout
         self._container = container
         self._poll = select.poll()
         self._poll.register(self._output, select.POLLIN)
@@ -102,7 +104,8 @@ class _Worker:
 
     def call(self, timeout_s: float, **request: object) -> str:
         """Sends a request and waits for its reply. Returns why it failed, or an empty string on success."""
-        number, deadline = next(_numbers), time.monotonic() + timeout_s
+        number = next(_numbers)
+        deadline = time.monotonic() + timeout_s
         with self.lock:
             self.send(request=number, **request)
             while message := self._receive(deadline):
@@ -238,7 +241,8 @@ class Attacher:
     def split(self) -> "Attacher":
         """Returns a new attacher for another thread, which takes over the spare worker or starts one."""
         other = Attacher(self._timeout_s)
-        other._spare, self._spare = self._spare, None
+        other._spare = self._spare
+        self._spare = None
         other.prestart()
         return other
 

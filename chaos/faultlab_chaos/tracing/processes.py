@@ -101,7 +101,8 @@ class CpuMeter:
 
     def read_s(self) -> float:
         """Returns the CPU seconds that the process and its descendants have used since the last call."""
-        before, self._before = self._before, {}
+        before = self._before
+        self._before = {}
         for process in read_process_tree(self._process):
             with suppress(OSError):
                 self._before[process] = read_cpu_seconds(process)

@@ -18,8 +18,11 @@ def look_up_numbers(*names: str) -> frozenset[int]:
 
 
 READS = look_up_numbers("read", "pread64", "readv", "preadv", "preadv2")
-WRITE, PWRITE, WRITEV = NATIVE.calls["write"], NATIVE.calls["pwrite64"], NATIVE.calls["writev"]
-PWRITEV2, FCNTL = NATIVE.calls["pwritev2"], NATIVE.calls["fcntl"]
+WRITE = NATIVE.calls["write"]
+PWRITE = NATIVE.calls["pwrite64"]
+WRITEV = NATIVE.calls["writev"]
+PWRITEV2 = NATIVE.calls["pwritev2"]
+FCNTL = NATIVE.calls["fcntl"]
 WRITES = look_up_numbers("write", "pwrite64", "writev", "pwritev", "pwritev2")
 OTHER_WRITES = look_up_numbers("sendfile", "splice", "copy_file_range", "fallocate")
 SYNCS = look_up_numbers("fsync", "fdatasync")

@@ -13,9 +13,19 @@ from collections.abc import Sequence
 
 from faultlab_chaos.tracing.architectures import NATIVE
 
-PEEK, POKE, CONT, SYSCALL = 1, 4, 7, 24
-SEIZE, INTERRUPT, LISTEN, GET_MASK, SET_MASK = 0x4206, 0x4207, 0x4208, 0x420A, 0x420B
-GET_EVENT_MESSAGE, GET_SIGNAL_INFO, GET_SET, SET_SET = 0x4201, 0x4202, 0x4204, 0x4205
+PEEK = 1
+POKE = 4
+CONT = 7
+SYSCALL = 24
+SEIZE = 0x4206
+INTERRUPT = 0x4207
+LISTEN = 0x4208
+GET_MASK = 0x420A
+SET_MASK = 0x420B
+GET_EVENT_MESSAGE = 0x4201
+GET_SIGNAL_INFO = 0x4202
+GET_SET = 0x4204
+SET_SET = 0x4205
 TRACE_SYSGOOD = 0x01
 SYSCALL_STOP = signal.SIGTRAP | 0x80
 EVENT_STOP = 128
@@ -127,7 +137,9 @@ class Tracee:
         """
         if NATIVE.hides_registers and self.status >> 8 == SYSCALL_STOP:
             self._run_to_interrupt()
-        saved, other_sets, mask = self.registers(), NATIVE.read_volatile_sets(self), ctypes.c_long()
+        saved = self.registers()
+        other_sets = NATIVE.read_volatile_sets(self)
+        mask = ctypes.c_long()
         ptrace(GET_MASK, self.thread, ctypes.addressof(mask), address=_WORD)
         code, call_registers = NATIVE.prepare_call(self, mask.value, scratch, NATIVE.calls[name], arguments)
         borrowed = self.write(scratch, code)

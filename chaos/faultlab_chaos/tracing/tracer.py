@@ -81,7 +81,9 @@ class Tracer:
             for thread in self._threads - self._stopped.keys():
                 with suppress(ProcessLookupError):
                     ptrace(tracee.INTERRUPT, thread)
-        self._effects, self._holding, self._intercepted = effects, holding, intercepted
+        self._effects = effects
+        self._holding = holding
+        self._intercepted = intercepted
         for _, call_effects in (*self._entering.values(), *self._executing.values()):
             call_effects[:] = [effect for effect in call_effects if effect in effects]
 
@@ -283,7 +285,8 @@ class Tracer:
         delay.
         """
         call, call_effects = self._entering[thread]
-        due, now = call.entered_at + sum(effect.delay_s for effect in call_effects), time.monotonic()
+        due = call.entered_at + sum(effect.delay_s for effect in call_effects)
+        now = time.monotonic()
         if now < due:
             self.wake_at = min(self.wake_at, due)
         elif call.late_s is None:

@@ -15,7 +15,8 @@ from faultlab_chaos.tracing.architectures import NATIVE
 
 _ELF_64: Final = b"\x7fELF\x02"
 _DYNAMIC: Final = 2
-_STRINGS, _SYMBOLS = 5, 6
+_STRINGS = 5
+_SYMBOLS = 6
 _SYMBOL: Final = struct.Struct("<IBBHQQ")
 
 
@@ -63,7 +64,8 @@ def find_scratch(image: bytes) -> int:
 
 def _parse_segments(image: bytes) -> list[tuple[int, int, int]]:
     """Returns the type, offset and size of each ELF segment."""
-    headers, count = struct.unpack_from("<Q", image, 32)[0], struct.unpack_from("<H", image, 56)[0]
+    headers = struct.unpack_from("<Q", image, 32)[0]
+    count = struct.unpack_from("<H", image, 56)[0]
     return [struct.unpack_from("<I4xQ16xQ", image, at) for at in range(headers, headers + 56 * count, 56)]
 
 
@@ -78,7 +80,8 @@ def parse_functions(image: bytes) -> dict[str, int]:
     for kind, offset, size in _parse_segments(image):
         if kind == _DYNAMIC:
             tables = dict(struct.iter_unpack("<QQ", image[offset : offset + size]))
-    symbols, strings = tables.get(_SYMBOLS, 0), tables.get(_STRINGS, 0)
+    symbols = tables.get(_SYMBOLS, 0)
+    strings = tables.get(_STRINGS, 0)
     if not 0 < symbols < strings < len(image):
         raise KernelRefused("the vDSO has no symbol table in the expected place")
     found: dict[str, int] = {}

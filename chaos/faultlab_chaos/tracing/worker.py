@@ -93,7 +93,8 @@ class Worker:
         """Serves requests, runs timers, steps the tracer and reports changes, until the last effect or the
         input ends. Then ends the remaining effects.
         """
-        tracer, readable = self._tracer, True
+        tracer = self._tracer
+        readable = True
         while True:
             if readable:
                 for request in requests.read():
@@ -187,7 +188,9 @@ class Worker:
                 continue
             lease.reached += 1
             if lease.reached == lease.nth:
-                lease.active, lease.reached_unix_ns, self._due_at = True, time.time_ns(), 0.0
+                lease.active = True
+                lease.reached_unix_ns = time.time_ns()
+                self._due_at = 0.0
                 try:
                     lease.effect.begin()
                 except (EffectRefused, OSError) as refusal:
@@ -234,7 +237,9 @@ class Worker:
         }
         if report != lease.reported or effect.damage or effect.unfollowed:
             _send(report=name, damage=effect.damage, unfollowed=effect.unfollowed, **report)
-            lease.reported, effect.damage, effect.unfollowed = report, [], []
+            lease.reported = report
+            effect.damage = []
+            effect.unfollowed = []
 
 
 class _Input:

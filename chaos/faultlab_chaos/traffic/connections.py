@@ -60,7 +60,8 @@ async def watch(diagnostics: Netlink, window_s: float) -> list[SeenConnection]:
 
 def _sample_connections(diagnostics: Netlink) -> dict[bytes, _Sample]:
     """Returns a sample of each connection that the pod opened, by socket id."""
-    sockets, now = list(iter_tcp_sockets(diagnostics, (ESTABLISHED, SYN_SENT, LISTEN))), time.monotonic()
+    sockets = list(iter_tcp_sockets(diagnostics, (ESTABLISHED, SYN_SENT, LISTEN)))
+    now = time.monotonic()
     listening = {tcp_socket.own_port for tcp_socket in sockets if tcp_socket.state == LISTEN}
     found: dict[bytes, _Sample] = {}
     for tcp_socket in sockets:

@@ -21,7 +21,8 @@ async def fetch(client: socket.socket, request: Fetch) -> Fetched:
 
     Raises RequestRefused if the request cannot be encoded.
     """
-    wait_s, began = request.wait_ms / 1000, time.monotonic()
+    wait_s = request.wait_ms / 1000
+    began = time.monotonic()
     client.settimeout(wait_s)
     exchange = asyncio.ensure_future(asyncio.to_thread(_exchange, client, request))
     # The socket's own timeout is for each read, so a server that trickles would never reach it.

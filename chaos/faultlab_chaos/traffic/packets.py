@@ -51,11 +51,9 @@ def parse_layout(packet: bytes) -> Layout:
         protocol = 0 if later_fragment else packet[9]
         start, end = max((packet[0] & 0xF) * 4, _IPV4_HEADER_BYTES), packet[2] << 8 | packet[3]
     else:
-        protocol, start, end = (
-            packet[6],
-            _IPV6_HEADER_BYTES,
-            _IPV6_HEADER_BYTES + (packet[4] << 8 | packet[5]),
-        )
+        protocol = packet[6]
+        start = _IPV6_HEADER_BYTES
+        end = _IPV6_HEADER_BYTES + (packet[4] << 8 | packet[5])
     end = min(end, len(packet))
     if protocol == UDP and end >= start + _UDP_HEADER_BYTES:
         return Layout(UDP, start, start + _UDP_HEADER_BYTES, end)

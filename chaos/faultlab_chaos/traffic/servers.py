@@ -101,7 +101,8 @@ async def _receive_first_bytes(client: socket.socket, wait_s: float) -> bytes | 
     """Returns the first bytes that the server sends: empty if it hangs up, and None if it stays silent."""
     # Wait without reading: the data of a read would be lost if its timeout expired in the same loop
     # iteration.
-    loop, readable = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    readable = asyncio.Event()
     loop.add_reader(client.fileno(), readable.set)
     try:
         with suppress(TimeoutError):

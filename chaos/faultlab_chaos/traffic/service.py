@@ -234,7 +234,8 @@ class TrafficService:
         hosts, resolver = await asyncio.to_thread(lambda: (lookups.read_hosts(pid), dns.read_resolver(pid)))
 
         async def send_query(server: str, query: bytes) -> tuple[ProbeOutcome, bytes]:
-            destination, wait_ms = (server, dns.PORT), request.wait_ms // 2
+            destination = (server, dns.PORT)
+            wait_ms = request.wait_ms // 2
             return await self._exchange(
                 request.pod, socket.SOCK_DGRAM, destination, query, wait_ms, as_probe=True
             )

@@ -136,7 +136,8 @@ class RateStage(Stage[effects.Rate]):
         if entered < self._last_due:  # Only a packet that queued behind another shows the link's rate.
             self.counter.amount += len(packet) * 8
             self.counter.seconds += now - self._last_release
-        self._last_due, self._last_release = due, now
+        self._last_due = due
+        self._last_release = now
 
 
 class DelayStage(Stage[effects.Delay]):

@@ -23,13 +23,12 @@ def rewrite_expectations(
     """
     from faultlab_operator.judge.expectations import list_anomaly_names
 
-    prevents, shows = alternative.get("prevents") or (), alternative.get("shows") or ()
+    prevents = alternative.get("prevents") or ()
+    shows = alternative.get("shows") or ()
     if unknown := [name for name in (*prevents, *shows) if name not in list_anomaly_names()]:
         raise CliError(f"{unknown[0]} is no anomaly: write one of {', '.join(sorted(list_anomaly_names()))}")
-    waived, removed_components = (
-        alternative.get("waives") or (),
-        list(_list_component_names(original) - _list_component_names(varied)),
-    )
+    waived = alternative.get("waives") or ()
+    removed_components = list(_list_component_names(original) - _list_component_names(varied))
     spec = varied.setdefault("spec", {})
     if not further_settings:
         declare_settings(varied)
@@ -41,7 +40,8 @@ def rewrite_expectations(
     if not further_settings:
         for anomaly in prevents:
             _forbid(expect, anomaly)
-    side_effects, ruled_out = [], []
+    side_effects = []
+    ruled_out = []
     for anomaly in shows:
         if not _find_entries(expect, "anomaly", anomaly):
             side_effects.append(anomaly)

@@ -95,7 +95,9 @@ def compare_variants(
 
     `results` maps a variant's index to its exit code, or to the error that left it without a verdict.
     """
-    judged, failures, codes = [], [], []
+    judged = []
+    failures = []
+    codes = []
     for index, result in results.items():
         variant = variants[index]
         if isinstance(result, CliError):

@@ -42,7 +42,8 @@ def add_field_hints(message: str) -> str:
     """Returns the server's message in readable form, with hints for unknown fields of the lab's kinds."""
     message = _UNSUPPORTED.sub(_shorten_unsupported, _NOISE.sub("", message))
     message = _ERROR_LIST.sub(_split_error_list, message)
-    kind, unknown = _KIND.search(message), _UNKNOWN_FIELD.findall(message)
+    kind = _KIND.search(message)
+    unknown = _UNKNOWN_FIELD.findall(message)
     if kind is None:
         return message
     name = str(kind[kind.lastindex or 0])

@@ -270,7 +270,8 @@ class Kube:
 
         Raises CliError for an unknown kind, or if the manifest lacks apiVersion, kind or a name.
         """
-        api_version, kind = document.get("apiVersion"), document.get("kind")
+        api_version = document.get("apiVersion")
+        kind = document.get("kind")
         metadata = document.get("metadata")
         if not api_version or not kind or not isinstance(metadata, dict) or not metadata.get("name"):
             raise CliError("a manifest needs apiVersion, kind and metadata.name")
@@ -349,7 +350,8 @@ def connect(kubeconfig: Path | None, context: str | None, *, origin: str = "") -
     kube.kube_context = kube_context
     flags = (("kubeconfig", kubeconfig), ("context", context))
     options = "".join(f" --{name} {shlex.quote(str(value))}" for name, value in flags if value)
-    kube.kubectl, kube.options = f"kubectl{options}", options or " --world kubernetes"
+    kube.kubectl = f"kubectl{options}"
+    kube.options = options or " --world kubernetes"
     return kube
 
 
@@ -384,7 +386,8 @@ def _parse_resources(discovery: Document, group: str, version: str) -> list[Reso
         plural = api_resource["name"]
         if "/" in plural:  # A subresource, such as pods/log.
             continue
-        kind, singular = api_resource["kind"], api_resource.get("singularName")
+        kind = api_resource["kind"]
+        singular = api_resource.get("singularName")
         names = (plural, singular or kind, kind, *api_resource.get("shortNames", ()))
         resources.append(
             Resource(

@@ -333,7 +333,8 @@ def _get_served_namespaces(pod: Document) -> tuple[str, ...]:
 
 def _describe_pod(pod: Document, kubectl: str) -> str:
     """Describes a pod that is not ready, as in `faultlab-operator-x is Pending (ImagePullBackOff: ...)`."""
-    status, name = pod.get("status", {}), pod["metadata"]["name"]
+    status = pod.get("status", {})
+    name = pod["metadata"]["name"]
     if "deletionTimestamp" in pod["metadata"]:
         return f"{name} is ending"
     phase = status.get("phase", "Pending")
@@ -345,7 +346,8 @@ def _describe_pod(pod: Document, kubectl: str) -> str:
         for condition in status.get("conditions", []):
             is_informative = condition.get("message") and condition.get("reason") != "ContainersNotReady"
             if condition["status"] == "False" and is_informative:
-                reason, message = condition.get("reason", condition["type"]), condition["message"]
+                reason = condition.get("reason", condition["type"])
+                message = condition["message"]
                 break
     if not reason:
         return f"{name} is {phase}" + (" and not ready yet" if phase == "Running" else "")

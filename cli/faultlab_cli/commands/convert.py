@@ -82,7 +82,8 @@ def chaos_mesh(
     sources: list[FoundManifest | SkippedFile] = []
     for file in files:
         sources.extend(read_sources(file))
-    converter, complete = Converter(_parse_system_reference(system)), True
+    converter = Converter(_parse_system_reference(system))
+    complete = True
     results: list[dict[str, Any]] = []
     identities: set[tuple[str, str | None, str]] = set()
     for source in sources:

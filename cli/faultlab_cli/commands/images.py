@@ -216,10 +216,8 @@ def prune(
             if entry not in folder_entries and resolver.cache.remove(entry):
                 freed += size
         for build in resolver.cache.list_builds():
-            name, size = (
-                f"{build.program} {format_version(build.version)}",
-                measure_size_bytes(build.directory),
-            )
+            name = f"{build.program} {format_version(build.version)}"
+            size = measure_size_bytes(build.directory)
             if build in scenario_builds:
                 typer.echo(f"Kept {name}: the lab's scenarios use it (--all removes it)")
             elif build.directory in folder_entries:

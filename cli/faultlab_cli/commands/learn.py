@@ -147,7 +147,8 @@ def _list_course(output: Output) -> None:
     from faultlab_cli.learn import listing, progress
 
     contents = play.build_contents()
-    done, solved = progress.read_done("lessons"), progress.read_done("exercises")
+    done = progress.read_done("lessons")
+    solved = progress.read_done("exercises")
     if output is Output.table:
         listing.print_course(contents, done, list_exercises(), solved)
         return

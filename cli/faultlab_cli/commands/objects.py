@@ -110,7 +110,8 @@ def delete(
     from faultlab_cli.resources import objects
     from faultlab_cli.terminal.plain import PlainPrinter
 
-    console, target_namespace = PlainPrinter(), namespace or kube.namespace
+    console = PlainPrinter()
+    target_namespace = namespace or kube.namespace
     if filename:
         from faultlab_cli.validation.destination import choose_destination
 

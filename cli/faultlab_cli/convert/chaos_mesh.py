@@ -72,7 +72,8 @@ class Converter:
         """
         if document.get("apiVersion") != manifests.API_VERSION:
             raise NoEquivalent(f"its apiVersion is not {manifests.API_VERSION}")
-        draft, document = Draft(), manifests.normalize(document)
+        draft = Draft()
+        document = manifests.normalize(document)
         if "kind" not in document:
             raise NoEquivalent("it has no kind")
         spec = document.get("spec")
@@ -118,7 +119,8 @@ class Converter:
         converted = convert_experiment(document, self._system, draft)
         if len(converted.effects) > _MAX_FAULTS:
             raise NoEquivalent(f"it has more than {_MAX_FAULTS} faults: name fewer containers or hosts")
-        duration_ms, schedule = converted.duration_ms, None
+        duration_ms = converted.duration_ms
+        schedule = None
         if converted.schedule is not None:
             round_ms = math.inf if duration_ms is None else duration_ms
             match choose_rounds(converted.schedule, converted.experiment, round_ms, draft.notes):

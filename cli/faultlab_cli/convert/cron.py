@@ -68,7 +68,8 @@ def _translate_fields(fields: list[str]) -> str:
     *times, days, months, weekdays = map(_normalize_field, fields)
     weekdays = re.sub(r"(?<![\w-])(\w+)/", r"\1-6/", weekdays)
     if "*" not in (days, weekdays):
-        days, weekdays = days.replace("*", "1-31"), weekdays.replace("*", "0-6")
+        days = days.replace("*", "1-31")
+        weekdays = weekdays.replace("*", "0-6")
     return " ".join([*times, days, months, weekdays])
 
 

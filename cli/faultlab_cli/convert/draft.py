@@ -15,7 +15,8 @@ class NoEquivalent(Exception):
 
 def format_ms(milliseconds: float) -> str:
     """Formats a duration, rounded to whole milliseconds, such as 1m30s."""
-    remaining_ms, text = abs(round(milliseconds)), ""
+    remaining_ms = abs(round(milliseconds))
+    text = ""
     for unit, size in _UNITS_MS.items():
         count, remaining_ms = divmod(remaining_ms, size)
         text += f"{count}{unit}" if count else ""

@@ -58,7 +58,8 @@ def convert_experiment(document: Document, system: Document | None, draft: Draft
     check_kind(str(document.get("kind")))
     check_rendered(document.get("spec"))
     experiment = manifests.parse({**document, "status": {}})
-    spec, source = experiment.spec, document["spec"]
+    spec = experiment.spec
+    source = document["spec"]
     if spec.http:
         http.check_known_fields(source)
     if spec.remote_cluster:
@@ -83,7 +84,8 @@ def convert_experiment(document: Document, system: Document | None, draft: Draft
         schedule = schedule or Schedule(spec.scheduler.cron)
     if schedule is not None:
         check_rendered(schedule.times)
-        original_times, schedule = schedule.times, replace(schedule, times=cron.translate(schedule.times))
+        original_times = schedule.times
+        schedule = replace(schedule, times=cron.translate(schedule.times))
         if schedule.times != original_times:
             draft.notes.append(f"{original_times!r} is written as {schedule.times!r}, as Chaos Mesh reads it")
     return ConvertedExperiment(experiment, specs, schedule, draft)
@@ -116,7 +118,8 @@ def unwrap_schedule(document: Document, draft: Draft) -> tuple[Document, Schedul
     spec = dict(document.get("spec", {}))
     if not spec.get("schedule") or not spec.get("type"):
         raise CliError("a Schedule needs spec.schedule and spec.type")
-    kind, times = spec.pop("type"), spec.pop("schedule")
+    kind = spec.pop("type")
+    times = spec.pop("schedule")
     if kind != "Workflow":
         check_kind(kind)
     inner = get_nested_spec(kind, spec)

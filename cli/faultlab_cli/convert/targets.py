@@ -21,7 +21,8 @@ def convert_target(experiment: Experiment, system: Document | None, draft: Draft
 
     If `system` is None, the experiment's labels must select a system, or NoEquivalent is raised.
     """
-    spec, own_namespace = experiment.spec, experiment.metadata.namespace
+    spec = experiment.spec
+    own_namespace = experiment.metadata.namespace
     on_links = experiment.kind == "NetworkChaos"
     far = spec.target.selector if on_links and spec.target else None
     namespaces = _find_shared_namespaces(spec.selector, far, own_namespace, draft)
@@ -64,10 +65,8 @@ def _find_shared_namespaces(
 
     An empty name is wherever the manifest is applied. Raises NoEquivalent if the ends share no namespace.
     """
-    near_namespaces, far_namespaces = (
-        _list_selected_namespaces(near, own_namespace),
-        _list_selected_namespaces(far or near, own_namespace),
-    )
+    near_namespaces = _list_selected_namespaces(near, own_namespace)
+    far_namespaces = _list_selected_namespaces(far or near, own_namespace)
     shared = [namespace for namespace in near_namespaces if namespace in far_namespaces]
     if not shared:
         advice = (

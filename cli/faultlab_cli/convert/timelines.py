@@ -176,7 +176,8 @@ class Timeline:
         self._admit(entries, draft.selector)
         self.entries += entries
         if entries:
-            self.namespace, self._last_end_ms = draft.namespace, max(self._last_end_ms, end_ms)
+            self.namespace = draft.namespace
+            self._last_end_ms = max(self._last_end_ms, end_ms)
         for note in (*own_notes, *draft.notes):
             self._note(step.name, note)
         own_notes.clear()  # Once is enough, however often the step is used.
@@ -191,7 +192,8 @@ class Timeline:
             try:
                 if step.template_type != "Schedule":
                     check_kind(step.template_type)
-                manifest, draft = self._workflow.build_manifest(step), Draft(in_scenario=True)
+                manifest = self._workflow.build_manifest(step)
+                draft = Draft(in_scenario=True)
                 self._converted[step.name] = convert_experiment(manifest, self._system, draft)
             except NoEquivalent as reason:
                 self._converted[step.name] = reason
@@ -275,7 +277,8 @@ def _build_entries(
     A schedule becomes repeated rounds, and the list is empty if no round would begin in time. Notes in the
     draft what is shortened or left out.
     """
-    notes, kills = converted.draft.notes, converted.experiment.kills
+    notes = converted.draft.notes
+    kills = converted.experiment.kills
     period_ms = None if converted.schedule is None else _parse_period_ms(converted.schedule.times)
     at_ms = start_ms + (period_ms or 0)
     remaining_ms = end_ms - at_ms
@@ -286,7 +289,8 @@ def _build_entries(
     if converted.schedule is not None and period_ms is not None and not kills:
         match choose_rounds(converted.schedule, converted.experiment, min(duration_ms, remaining_ms), notes):
             case Rounds.UNBROKEN:
-                duration_ms, period_ms = remaining_ms, None
+                duration_ms = remaining_ms
+                period_ms = None
             case Rounds.BACK_TO_BACK:
                 period_ms = min(duration_ms, MAX_DURATION_MS)
     # The duration of a deletion is only a limit for the new pods, which a deadline must not shorten.
@@ -295,12 +299,15 @@ def _build_entries(
     if duration_ms > MAX_DURATION_MS:
         duration_ms = MAX_DURATION_MS
         notes.append(f"it ends after {format_ms(MAX_DURATION_MS)}, the longest duration of a fault")
-    rounds, gap_ms = 1, 0.0
+    rounds = 1
+    gap_ms = 0.0
     if period_ms is not None:
         if kills:
-            rounds, gap_ms = math.ceil(remaining_ms / period_ms), max(0, period_ms - KILL_DURATION_MS)
+            rounds = math.ceil(remaining_ms / period_ms)
+            gap_ms = max(0, period_ms - KILL_DURATION_MS)
         else:
-            rounds, gap_ms = int((remaining_ms - duration_ms) // period_ms) + 1, period_ms - duration_ms
+            rounds = int((remaining_ms - duration_ms) // period_ms) + 1
+            gap_ms = period_ms - duration_ms
             if rounds * period_ms < remaining_ms:
                 notes.append("the last round, which its deadline would cut short, is left out")
         if rounds > 1:

@@ -152,7 +152,8 @@ class DataRule:
         """Returns the workloads that a fault with this `selector` can hit, or None if they are not known."""
         if selector.get("namespaces"):
             return None
-        everyone, system = [*self.members, *self.others], selector.get("system")
+        everyone = [*self.members, *self.others]
+        system = selector.get("system")
         if not selector or system == self.system:
             scope = self.members
         elif system and system["kind"] != EXTERNAL_SYSTEM_KIND:
@@ -227,11 +228,14 @@ class DataRule:
         """Yields the data of a program that is taken to have some, unless it is known to be on a volume."""
         cause: Cause
         if workload.store or (self.is_store and workload in self.members):
-            cause, description = "store", "it is a store"
+            cause = "store"
+            description = "it is a store"
         elif workload.kind == "StatefulSet":
-            cause, description = "statefulSet", "it is a StatefulSet"
+            cause = "statefulSet"
+            description = "it is a StatefulSet"
         elif workload in self.not_http:
-            cause, description = "protocol", "it is called by a protocol that is not known to be HTTP"
+            cause = "protocol"
+            description = "it is called by a protocol that is not known to be HTTP"
         else:
             return
         has_files = any(hint.cause in ("store", "file") for hint in hints)

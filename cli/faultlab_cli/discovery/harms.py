@@ -51,8 +51,10 @@ def list_harms(
     length_s = sum(map(_get_length_s, (fault["spec"] for fault in faults if fault["kind"] != "PodFault")))
     restart_s = 0
     for fault in faults:
-        kind, spec = fault["kind"], fault["spec"]
-        scope, harm = find_scope(spec.get("selector") or {}), _classify_fault(kind, spec)
+        kind = fault["kind"]
+        spec = fault["spec"]
+        scope = find_scope(spec.get("selector") or {})
+        harm = _classify_fault(kind, spec)
         if is_written:
             harm = _WRITTEN_HARMS.get(kind, harm)
         if scope is None:

@@ -75,7 +75,8 @@ def read_inventory(
     namespace_object = kube.find(f"/api/v1/namespaces/{namespace}")
     if namespace_object is None:
         raise CliError(f"there is no namespace {namespace} in {kube.origin}")
-    objects, forbidden = [], []
+    objects = []
+    forbidden = []
     for kind, path in (_REQUIRED_KINDS | _OPTIONAL_KINDS).items():
         try:
             items = kube.list_objects(path.format(f"namespaces/{namespace}"))

@@ -62,7 +62,8 @@ class Inventory:
 
     def compute_distances(self, start: Workload) -> dict[Workload, int]:
         """Returns, for each workload that `start` reaches, the smallest number of calls that lead there."""
-        distances, queue = {start: 0}, [start]
+        distances = {start: 0}
+        queue = [start]
         for caller in queue:
             for called in self.calls.get(caller, ()):
                 if called not in distances:

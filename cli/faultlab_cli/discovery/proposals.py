@@ -127,7 +127,8 @@ def _parse_logins(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]
 
     Raises CliError for another form or an unknown store.
     """
-    stores, secrets = [derive_store_name(group, inventory) for group in group_stores(inventory)], {}
+    stores = [derive_store_name(group, inventory) for group in group_stores(inventory)]
+    secrets = {}
     for login in logins:
         match = _LOGIN.fullmatch(login)
         if match is None or match[1] not in stores:
@@ -276,7 +277,8 @@ def _add_service(plan: Plan, inventory: Inventory, port: ServicePort, *, watches
         "service": {"name": port.service, "port": port.port},
     }
     experiments = ServiceExperiments(inventory, port, members)
-    plan.service_port, plan.members = port, members
+    plan.service_port = port
+    plan.members = members
     for proposal in experiments.propose_all():
         load = {"reconnectEvery": _RECONNECT_EVERY} if proposal.reconnects else {}
         plan.scenarios.append(build_scenario(inventory.namespace, proposal, port.service, system, load))
@@ -310,7 +312,8 @@ def _choose_members(
 
     Adds a remark to the plan for each workload that does not belong or no longer fits.
     """
-    members, reached = [front], inventory.compute_distances(front)
+    members = [front]
+    reached = inventory.compute_distances(front)
     for workload in sorted(
         inventory.workloads, key=lambda workload: (workload.store is None, workload not in reached)
     ):

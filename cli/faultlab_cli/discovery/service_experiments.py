@@ -80,8 +80,10 @@ class ServiceExperiments:
     """
 
     def __init__(self, inventory: Inventory, port: ServicePort, members: Sequence[Workload]) -> None:
-        front, self._endpoints = port.workload, port.endpoints
-        self._inventory, self._members = inventory, members
+        front = port.workload
+        self._endpoints = port.endpoints
+        self._inventory = inventory
+        self._members = members
         self._distances = inventory.compute_distances(front)
         self._pods = sum(member.replicas for member in members)
         self.remarks: list[str] = []
@@ -100,7 +102,8 @@ class ServiceExperiments:
         """Returns the experiments in the order in which they should run. Also fills `hit` and `remarks`."""
         optional, needed = self._split_optional_services()
         core = self._find_core_service(needed)
-        caches, brokers = self._list_stores("cache"), self._list_stores("broker")[:_MAX_PER_CATEGORY]
+        caches = self._list_stores("cache")
+        brokers = self._list_stores("broker")[:_MAX_PER_CATEGORY]
         databases = self._list_stores("database")
         # A Redis with sessions is fast and simple, so it does not take the place of a database's engine.
         in_memory = [store for store in databases if store.first.store and store.first.store.is_in_memory]
@@ -352,11 +355,13 @@ class ServiceExperiments:
         The pod belongs to the front, unless a needed service that the front reaches requests more than twice
         as much CPU as each of the others that it reaches, and as the front itself.
         """
-        component, why = self._front, "Every request passes through it"
+        component = self._front
+        why = "Every request passes through it"
         reached = [service for service in (*needed, *optional) if service.first in self._distances]
         largest, *rivals = sorted([self._front, *reached], key=lambda service: -service.first.cores)
         if largest in needed and largest.first.cores > 2 * rivals[0].first.cores:
-            component, why = largest, "Of the services that requests reach, it requests by far the most CPU"
+            component = largest
+            why = "Of the services that requests reach, it requests by far the most CPU"
         shape = SHAPES["cpu"]
         steps = shape.build(
             Aim(component.one_pod_target, FAULT_S, container=choose_container(component.workloads))
@@ -425,7 +430,8 @@ class ServiceExperiments:
 
         Yields nothing for a store or a bare pod, and adds remarks for experiments that cannot apply.
         """
-        component, front = self._front, self._front.first
+        component = self._front
+        front = self._front.first
         if front.store:
             return
         if front.kind == "Pod":
@@ -515,10 +521,14 @@ class ServiceExperiments:
             self.remarks.append(f"replacing a pod of {first.name}: it has no {lack}")
             return
         if self._can_roll_out(first):
-            action, mode, rounds = "restart", "one", _count_rounds(first)
+            action = "restart"
+            mode = "one"
+            rounds = _count_rounds(first)
             title = f"Restart {first.name} as a deployment does"
         else:
-            action, mode, rounds = "delete", "busiest" if first.replicas > 1 else "one", 1
+            action = "delete"
+            mode = "busiest" if first.replicas > 1 else "one"
+            rounds = 1
             title = f"Delete one pod of {first.name}"
         why = (
             f"{self._describe_callers(component)}Its Service is headless, so callers must look up the "
@@ -548,7 +558,8 @@ class ServiceExperiments:
         if not first.restarts_containers:
             self.remarks.append(f"killing {first.title}: its restartPolicy would not start it again")
             return
-        target, victim = component.one_pod_target, f"one pod of {component.name}"
+        target = component.one_pod_target
+        victim = f"one pod of {component.name}"
         probed_s = first.ready_after_s
         after_s = _UNPROBED_START_S if probed_s is None else 5 * math.ceil(probed_s / 5) + 5
         expect: Sequence[Document] = (_FEW_ERRORS,)
@@ -556,9 +567,11 @@ class ServiceExperiments:
         if first.store and component.pods > 1:
             target, victim = self._find_primary_target(component) or (target, victim)
             why = "Requests may fail until a primary serves again, but its clients must find it."
-            expect, after_s = (), max(after_s, _FAILOVER_S)
+            expect = ()
+            after_s = max(after_s, _FAILOVER_S)
         elif first.store:
-            why, expect = "Requests may fail while it is down, but its clients must reconnect.", ()
+            why = "Requests may fail while it is down, but its clients must reconnect."
+            expect = ()
         elif is_worker:
             why = "Requests should not notice, and the jobs that it had taken must still be done, once."
         elif component.pods > 1:
@@ -566,7 +579,8 @@ class ServiceExperiments:
         elif component is self._front:
             why = "It has a single replica. If requests need it, every crash is an outage."
         else:
-            why, expect = "It has a single replica, so requests may fail, but its callers must reconnect.", ()
+            why = "It has a single replica, so requests may fail, but its callers must reconnect."
+            expect = ()
         if probed_s is None and not first.store and not is_worker:
             why += " It has no readiness probe, so it gets requests while it starts."
         shape = SHAPES["kill"]

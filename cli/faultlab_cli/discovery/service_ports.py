@@ -81,7 +81,8 @@ def _get_backend_protocol(ingress: Object) -> Protocol:
 
 def _iter_gateway_routes(route: Object) -> Iterator[Route]:
     """Yields the backends of an HTTPRoute or a GRPCRoute that are Services of its own namespace."""
-    kind, namespace = route["kind"], route["metadata"].get("namespace")
+    kind = route["kind"]
+    namespace = route["metadata"].get("namespace")
     protocol: Protocol = "gRPC" if kind == "GRPCRoute" else "HTTP"
     for rule in (route.get("spec") or {}).get("rules") or ():
         matches = rule.get("matches") or [{}]  # A rule without conditions matches every path.
@@ -114,7 +115,8 @@ def list_service_ports(service: Object, workload: Workload, routes: Sequence[Rou
 
     For a headless Service, the number is the pods' own port, if that is known.
     """
-    name, spec = service["metadata"]["name"], service["spec"]
+    name = service["metadata"]["name"]
+    spec = service["spec"]
     kind = "Headless" if spec.get("clusterIP") == "None" else spec.get("type", "ClusterIP")
     selector = spec.get("selector")
     # Other Services lead to the primary alone, or to one pod by its name.
@@ -128,7 +130,8 @@ def list_service_ports(service: Object, workload: Workload, routes: Sequence[Rou
             if candidate.service == name and candidate.port in (port["port"], port.get("name"))
         ]
         route = max(port_routes, key=lambda candidate: candidate.is_root, default=None)
-        number, pod_port = port["port"], _find_container_port(port, workload).get("containerPort")
+        number = port["port"]
+        pod_port = _find_container_port(port, workload).get("containerPort")
         if kind == "Headless":
             # The name of a headless Service resolves to the pods, so nothing translates its ports.
             number = pod_port or number

@@ -109,7 +109,8 @@ def read_mounted_text(pod: Object, config_maps: ConfigMaps) -> str:
 
 def find_named_hosts(pod: Object, files: str) -> frozenset[str]:
     """Returns what looks like a host name in the pod's command lines, its variables and the text `files`."""
-    texts, hosts = [files], set[str]()
+    texts = [files]
+    hosts = set[str]()
     for container in list_containers(pod):
         texts.append(format_command_line(container))
         for name, value in get_variables(container).items():

@@ -32,7 +32,8 @@ def explain_untestable(group: Sequence[Workload], inventory: Inventory, logins: 
 
     The result is empty if it can run. `logins` has the name of a Secret for some stores, by their names.
     """
-    first, name = group[0], derive_store_name(group, inventory)
+    first = group[0]
+    name = derive_store_name(group, inventory)
     assert first.server is not None
     store = first.server.store
     if store.speaks is None:
@@ -71,7 +72,8 @@ def _are_unrelated_copies(group: Sequence[Workload]) -> bool:
 
 def _propose_faults(group: Sequence[Workload], name: str) -> Iterator[Proposal]:
     """Yields the experiments on the store's leader: a cut if it has other members, and a quick restart."""
-    first, victim = group[0], f"the leader of {name}"
+    first = group[0]
+    victim = f"the leader of {name}"
     assert first.store is not None
     promise = f"No write that {first.store.title} has acknowledged should be lost"
     member_names = [member.name for member in group]
@@ -104,7 +106,9 @@ def build_store_scenarios(
     group: Sequence[Workload], inventory: Inventory, logins: Mapping[str, str]
 ) -> list[Document]:
     """Builds the Scenarios for the store that these workloads make up. They share one system and load."""
-    name, server, login = derive_store_name(group, inventory), group[0].server, group[0].login
+    name = derive_store_name(group, inventory)
+    server = group[0].server
+    login = group[0].login
     assert server is not None
     store = server.store
     system: Document = {"selector": build_store_selector(group, inventory), "speaks": store.speaks}

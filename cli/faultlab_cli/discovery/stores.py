@@ -122,7 +122,8 @@ def find_server(template: Object, services: Sequence[Object], files: str = "") -
 
     `files` is the text of the pod's mounted ConfigMaps.
     """
-    ports, serving = find_serving_ports(template, services), find_serving_container(template, services)
+    ports = find_serving_ports(template, services)
+    serving = find_serving_container(template, services)
     servers = []
     for container_in_pod in list_containers(template):
         container_ports = list_declared_ports(container_in_pod) or (

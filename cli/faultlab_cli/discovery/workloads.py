@@ -151,14 +151,16 @@ def find_controllers(built_in: Sequence[Object], pods: Sequence[Object]) -> Iter
             owner = find_workload(pod)
             owned.setdefault((owner.kind, owner.name), []).append(pod)
     for manifest in built_in:
-        kind, name, spec = manifest["kind"], manifest["metadata"]["name"], manifest["spec"]
-        status, own_pods = manifest.get("status") or {}, owned.pop((kind, name), [])
-        replicas, ready = spec.get("replicas", 1), status.get("readyReplicas", 0)
+        kind = manifest["kind"]
+        name = manifest["metadata"]["name"]
+        spec = manifest["spec"]
+        status = manifest.get("status") or {}
+        own_pods = owned.pop((kind, name), [])
+        replicas = spec.get("replicas", 1)
+        ready = status.get("readyReplicas", 0)
         if kind == "DaemonSet":
-            replicas, ready = (
-                status.get("desiredNumberScheduled", len(own_pods)),
-                status.get("numberReady", 0),
-            )
+            replicas = status.get("desiredNumberScheduled", len(own_pods))
+            ready = status.get("numberReady", 0)
         selector = spec["selector"].get("matchLabels") or {}
         template = spec["template"]
         owners = manifest["metadata"].get("ownerReferences") or ()
@@ -184,7 +186,8 @@ def find_controllers(built_in: Sequence[Object], pods: Sequence[Object]) -> Iter
 
 def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
     """Describes a controller's pods, inferring their purpose, store, login and the hosts they name."""
-    pod, services = resolve_config_maps(controller.template, related.config_maps), related.services
+    pod = resolve_config_maps(controller.template, related.config_maps)
+    services = related.services
     files = read_mounted_text(pod, related.config_maps)
     server = find_server(pod, services, files)
     container = get_container_spec(pod, server.container if server else find_serving_container(pod, services))

@@ -63,7 +63,8 @@ class Anchor:
         """Returns the page, the section, or the table's row under the table's head."""
         if self.mark is None:
             return self.page.text
-        lines, start = self.page.text.splitlines(), self.mark.line
+        lines = self.page.text.splitlines()
+        start = self.mark.line
         if lines[start].startswith("|"):
             head = start
             while head and lines[head - 1].startswith("|"):
@@ -181,7 +182,8 @@ def _find_pages_by_name(topic: str, pages: Sequence[Page]) -> list[Anchor]:
 
 def _find_sections_by_identifier(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
     """Finds an address (`raft#reads`, `Scenario.spec.timeline`), a check, or a name such as `preVote`."""
-    key, is_identifier = _normalize(topic), re.search(r".[A-Z\d.-]", topic) is not None
+    key = _normalize(topic)
+    is_identifier = re.search(r".[A-Z\d.-]", topic) is not None
     has_anchor = "#" in topic or "." in topic
     for page in pages:
         names = (page.name, page.name.rpartition("/")[2])
@@ -194,7 +196,8 @@ def _find_sections_by_identifier(topic: str, pages: Sequence[Page]) -> Iterator[
 
 def _find_sections_by_title(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
     """Yields the sections whose title equals the topic, or has the same word stems."""
-    key, stems = _normalize(topic), _stem_words(topic)
+    key = _normalize(topic)
+    stems = _stem_words(topic)
     for page in pages:
         for mark in page.get_marks():
             if key == _normalize(mark.title) or (stems and stems == _stem_words(mark.title)):

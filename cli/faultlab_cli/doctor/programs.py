@@ -76,7 +76,9 @@ def _check_kafka(machine: Machine) -> Check:
 def _check_etcd(machine: Machine) -> Check:
     """Checks for etcd, and reports a version that can return stale reads as limited."""
     check = _check_image(machine, "etcd", IMAGES["etcd"])
-    what_for, description, version = check.what_for, check.found, _parse_version(check.found)
+    what_for = check.what_for
+    description = check.found
+    version = _parse_version(check.found)
     if check.status != "ok":
         return check
     fix = (

@@ -49,7 +49,8 @@ def render(console: Console, results: Sequence[Check]) -> None:
         table.add_column(column, overflow="fold", no_wrap=column in ("", "check"))
     for check in results:
         style = _STYLES[check.status]
-        status, what_for = f"[{style}]{check.status}[/]", f"[dim]{escape(check.what_for)}[/]"
+        status = f"[{style}]{check.status}[/]"
+        what_for = f"[dim]{escape(check.what_for)}[/]"
         table.add_row(status, check.name, escape(check.found), what_for)
     console.print(table)
     to_do = [check for check in results if check.fix and check.status != "ok"]

@@ -257,7 +257,8 @@ class FindCommand:
     @contextlib.contextmanager
     def _open_subject(self) -> Iterator[tuple[Kube, Subject]]:
         """Yields the cluster and the subject. A file's embedded world is kept running meanwhile."""
-        request, target = self.request, self.target
+        request = self.request
+        target = self.target
         if request.locustfile is None and request.client is None and (request.include or request.exclude):
             raise CliError(
                 "--include and --exclude choose the files of --locustfile or --client: add one of these"
@@ -310,7 +311,8 @@ class FindCommand:
         folder, results = self._begin(subject, budget_s, earlier)
         is_new = not (folder / RESULTS_FILE).exists()
         output = Output(results, folder, self.console, self.junit)
-        operator, started = OperatorPod(kube, self.target.lab_namespace), time.monotonic()
+        operator = OperatorPod(kube, self.target.lab_namespace)
+        started = time.monotonic()
         is_interrupted = False
         request = self.request
         with self.console.status("") as status, contextlib.ExitStack() as stack:

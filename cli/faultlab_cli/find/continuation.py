@@ -47,7 +47,8 @@ def compute_fingerprints(
         load["generated"] = list(generated_load)
     namespace = subject.namespace
     if subject.is_copy:  # Each copy may get another namespace, and its system is named after that.
-        namespace, load["system"] = "", None
+        namespace = ""
+        load["system"] = None
         spec["systems"] = [system["spec"] for system in spec["systems"]]
     parts = {"images": images, "load": load, "scenario": [namespace, spec]}
     if setup:  # Without one, the digests are those of earlier versions.

@@ -94,9 +94,11 @@ def draw_pair(survived: Sequence[Experiment], rng: random.Random) -> Experiment:
     # A system has one partition at a time, and a container that is paused or dead cannot be hit again.
     may_overlap = not (first_kinds & second_kinds) and "PodFault" not in first_kinds | second_kinds
     if may_overlap and rng.random() < 0.7:
-        delay_s, joint = float(SECOND_FAULT_DELAY_S), "and meanwhile"
+        delay_s = float(SECOND_FAULT_DELAY_S)
+        joint = "and meanwhile"
     else:
-        delay_s, joint = get_length_s(first.timeline) - START_S + CATCH_UP_S, "and then"
+        delay_s = get_length_s(first.timeline) - START_S + CATCH_UP_S
+        joint = "and then"
     shifted = {index + len(first.timeline) for index in second.preparations}
     return Experiment(
         PAIR,

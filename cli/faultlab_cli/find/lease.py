@@ -33,7 +33,10 @@ class SearchLease:
     """The right of one search to disturb some workloads."""
 
     def __init__(self, kube: Kube, namespace: str, search: str, targets: Collection[str]) -> None:
-        self._kube, self._namespace, self._search, self._targets = kube, namespace, search, set(targets)
+        self._kube = kube
+        self._namespace = namespace
+        self._search = search
+        self._targets = set(targets)
         self._collection = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
         self._name = f"faultlab-find-{os.urandom(6).hex()}"
         self._path = f"{self._collection}/{self._name}"
@@ -67,7 +70,8 @@ class SearchLease:
         """Returns the rivals' Leases once none has changed for LEASE_S. Raises CliError if one is renewed."""
         first_seen: dict[str, tuple[Document, float]] = {}
         while True:
-            rivals, now = self._list_rivals(), time.monotonic()
+            rivals = self._list_rivals()
+            now = time.monotonic()
             for lease in rivals:
                 spec, _ = first_seen.setdefault(lease["metadata"]["name"], (lease["spec"], now))
                 if spec != lease["spec"]:

@@ -94,7 +94,8 @@ def locate_subject(kube: Kube, namespace: str, source: Source, *, has_one_user: 
 
     It only reads from the cluster. Raises CliError.
     """
-    reference, manifests = source.load["system"], source.spec.get("systems") or []
+    reference = source.load["system"]
+    manifests = source.spec.get("systems") or []
     own = [
         manifest
         for manifest in manifests

@@ -42,7 +42,8 @@ VALID_SHARE: Final = 0.75
 
 def list_lock_experiments(subject: Subject) -> list[Experiment]:
     """Returns each shape for each of the comparison's locks, Redlock first."""
-    name, spec = subject.load["system"]["name"], LockComparisonSpec.model_validate(subject.system)
+    name = subject.load["system"]["name"]
+    spec = LockComparisonSpec.model_validate(subject.system)
     experiments = []
     for backend in sorted(spec.backends, key=lambda backend: backend.type != "redlock"):
         experiments.append(_build_paused_holder(name, spec, backend))
@@ -74,7 +75,8 @@ def _build_paused_holder(name: str, spec: LockComparisonSpec, backend: Backend) 
 
 def _build_server_fault(shape: Shape, name: str, spec: LockComparisonSpec, backend: Backend) -> Experiment:
     """Returns the experiment that hits the servers on which a valid lease rests."""
-    holder, servers = get_locker_names(name, backend)[HOLDER], list(list_server_names(name, backend))
+    holder = get_locker_names(name, backend)[HOLDER]
+    servers = list(list_server_names(name, backend))
     pause = _pause_before_write(holder, spec, restartAfter=f"{round(VALID_SHARE * spec.lease.ms)}ms")
     steps = []
     phrase = f"{'every' if len(servers) > 1 else 'the'} server of {backend.name}"
@@ -85,7 +87,8 @@ def _build_server_fault(shape: Shape, name: str, spec: LockComparisonSpec, backe
         majority = len(servers) // 2 + 1
         aim = Aim({"members": [holder]}, pause.at_s + pause.duration_s, {"members": servers[majority:]})
         steps += SHAPES["partition"].build(aim)
-        servers, phrase = servers[:1], "one server of redlock"
+        servers = servers[:1]
+        phrase = "one server of redlock"
         condition += " on a bare majority"
     if shape is CLOCK_JUMP:
         (fault,) = SHAPES["clock"].build(Aim({"members": servers}, 2))

@@ -301,12 +301,14 @@ def _estimate_seconds_per_fault(run: RecordedRun, sent: Counter[str | None], bef
 
 def _sum_traffic(run: RecordedRun) -> list[Traffic] | None:
     """Returns the work between different workloads, the busiest link first; None if it was not measured."""
-    links, workloads = run.record.links, run.record.workloads
+    links = run.record.links
+    workloads = run.record.workloads
     if links is None:
         return None
     totals: Counter[tuple[str, str, int]] = Counter()
     for link in links:
-        caller, callee = workloads.get(link.caller), workloads.get(link.callee)
+        caller = workloads.get(link.caller)
+        callee = workloads.get(link.callee)
         if link.carries_work and link.protocol == "tcp" and caller and callee and caller != callee:
             totals[caller, callee, link.port] += link.bytes
     return [Traffic(*link, size) for link, size in totals.most_common()]

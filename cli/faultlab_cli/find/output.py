@@ -46,7 +46,10 @@ class Output:
     """Keeps the folder of a search up to date, and prints a line for each run."""
 
     def __init__(self, results: Results, folder: Path, console: Console, junit_file: Path | None) -> None:
-        self._results, self._folder, self._console, self._junit_file = results, folder, console, junit_file
+        self._results = results
+        self._folder = folder
+        self._console = console
+        self._junit_file = junit_file
         self._masked: dict[int, str] = {}
         """Advice on how to supply a reproducer's masked secrets, by the finding's number."""
 
@@ -71,7 +74,8 @@ class Output:
         """Writes find.json and the JUnit file, and a finding's Scenario if one is given."""
         self._folder.mkdir(parents=True, exist_ok=True)
         if reproducer is not None:
-            finding, scenario = reproducer[0], mask_manifest(reproducer[1])
+            finding = reproducer[0]
+            scenario = mask_manifest(reproducer[1])
             self._masked[finding.number] = describe_placeholder_problem(scenario["spec"])
             header = (
                 f"# Written by `faultlab find`. The check {finding.check} failed in a run of this Scenario.\n"
@@ -102,7 +106,8 @@ class Output:
 
     def print_summary(self, run_options: Sequence[str]) -> None:
         """Prints the grids, what was not seen, and the findings. `run_options` are those of a reproducer."""
-        results, console = self._results, self._console
+        results = self._results
+        console = self._console
         for grid in _build_tables(results.experiments):
             console.print()
             console.print(grid)

@@ -80,7 +80,8 @@ def describe_plan(
 
 def describe_size(subject: Subject, experiments: Sequence[Experiment], control: Observation | None) -> str:
     """Returns how many of the experiments are permitted, and how long it takes to screen them."""
-    builder, seconds = TrialBuilder(subject), 0.0
+    builder = TrialBuilder(subject)
+    seconds = 0.0
     permitted = [experiment for experiment in experiments if not experiment.refusal]
     for experiment in permitted:
         trial = builder.shorten(builder.build(experiment, 0), experiment, control)
@@ -101,7 +102,8 @@ def describe_skipped(heading: str, skipped: Sequence[ExperimentResult]) -> list[
 
 def _describe_load(subject: Subject, generated_load: Sequence[str]) -> str:
     """Returns where the load goes, and whether it writes."""
-    load, service = subject.load, subject.system.get("service")
+    load = subject.load
+    service = subject.system.get("service")
     if service:
         place = f"Service {service['name']}, port {service['port']}"
     elif subject.members:

@@ -24,7 +24,9 @@ def render_report(results: Results) -> str:
     names = [*results.workloads, *chain.from_iterable(links)]
     targets = list(chain.from_iterable(grid.targets for grid in grids))
     if not {*names, *(link.name for link in results.links)}.issuperset(targets):
-        names, links = targets, {}  # A store's faults aim at roles, and a comparison's at locks.
+        # A store's faults aim at roles, and a comparison's at locks.
+        names = targets
+        links = {}
     parts = [_summarize(results, name) for name in dict.fromkeys(names)]
     verdict, tone = _VERDICTS[results.exit_code]
     return render_page(

@@ -148,7 +148,8 @@ class Results(msgspec.Struct, rename="camel"):
 
     def stop(self, reason: str) -> None:
         """Records that the search has ended early."""
-        self.state, self.stopped = "stopped", reason
+        self.state = "stopped"
+        self.stopped = reason
 
     @property
     def singles(self) -> list[ExperimentResult]:

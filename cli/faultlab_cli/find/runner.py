@@ -47,8 +47,13 @@ class ClusterRunner:
         *,
         open_page: bool | None,
     ) -> None:
-        self._kube, self._operator, self._subject, self._folder = kube, operator, subject, folder
-        self._console, self._show_progress, self._open_page = console, show_progress, open_page
+        self._kube = kube
+        self._operator = operator
+        self._subject = subject
+        self._folder = folder
+        self._console = console
+        self._show_progress = show_progress
+        self._open_page = open_page
         self._latest: list[RunningScenario] = []
         """The last two runs. The earlier one's Scenario exists until the later one has replaced it."""
         numbers = [run.name.partition("-")[0] for run in folder.glob(f"{RUNS_FOLDER}/*")]
@@ -96,7 +101,8 @@ class ClusterRunner:
         """
         self._check_lease()
         self._count += 1
-        folder, title = self._folder / RUNS_FOLDER / f"{self._count:02}-{label}", scenario["spec"]["title"]
+        folder = self._folder / RUNS_FOLDER / f"{self._count:02}-{label}"
+        title = scenario["spec"]["title"]
         is_first = not self._latest
         # The same page shows all runs, so only the first one announces it.
         running = RunningScenario(

@@ -56,7 +56,9 @@ class Search:
         """
         self._reduce_load = reduce_load
         self._check_services = check_services
-        self._subject, self._results, self._allows_data_loss = subject, results, allows_data_loss
+        self._subject = subject
+        self._results = results
+        self._allows_data_loss = allows_data_loss
         self._builder = TrialBuilder(subject)
         self._session = Session(subject, runner, recorder, results, clock, allows_data_loss=allows_data_loss)
         self._repairs = Repairs(subject, self._session, runner, results, self._builder)
@@ -90,7 +92,9 @@ class Search:
             purpose = f"Watch it with {users} users, to get enough requests"
             busier = self._run_control(replace(trial, users=users), purpose)
             if busier.verdict == "Pass" or busier.proofs:
-                control, trial, self._builder.users = busier, replace(trial, users=users), users
+                control = busier
+                trial = replace(trial, users=users)
+                self._builder.users = users
             else:
                 self._repairs.doubt_health()
         if control.verdict == "Inconclusive" and doubts.NOT_STARTED.name not in control.doubts:
@@ -125,7 +129,8 @@ class Search:
 
     def _plan(self, control: Observation) -> None:
         """Lists the experiments that suit what the control showed. Results of an earlier call are kept."""
-        subject, results = self._subject, self._results
+        subject = self._subject
+        results = self._results
         self._builder.control = control
         self._builder.checks_responses = "locustfile" in subject.load and control.has_correct_responses
         for note in (*self._builder.notes, *describe_blind_spots(subject, control)):

@@ -58,7 +58,9 @@ class ServicePlanner:
 
     def __init__(self, subject: Subject, control: Observation | None, rule: DataRule) -> None:
         assert subject.inventory is not None
-        self._subject, self._inventory, self._rule = subject, subject.inventory, rule
+        self._subject = subject
+        self._inventory = subject.inventory
+        self._rule = rule
         self._has_audit = control is not None and control.has_audit
         self._may_spike = not (subject.load.get("shape") or (control and control.is_shaped))
         targets = {member: build_target([member], subject.members) for member in subject.members}
@@ -135,7 +137,8 @@ class ServicePlanner:
 
     def _list_for_link(self, link: Traffic) -> Iterator[Experiment]:
         """Yields the experiments that disturb the calls from one workload to another."""
-        caller, callee = self._by_name[link.caller], self._by_name[link.callee]
+        caller = self._by_name[link.caller]
+        callee = self._by_name[link.callee]
         protocol = self._find_protocol(callee, link.port)
         aim = Aim(
             self._targets[callee],
@@ -198,7 +201,8 @@ class ServicePlanner:
     def _list_for_workload(self, workload: Workload) -> Iterator[Experiment]:
         """Yields the experiments that hit one pod of the workload, and its rollout."""
         aim, phrase = self._aim_at_one_pod(workload, self._fault_s)
-        is_front, start_s = workload is self._subject.front, _get_start_s(workload)
+        is_front = workload is self._subject.front
+        start_s = _get_start_s(workload)
         if workload.restarts_containers:
             kill = self._build_on(workload, SHAPES["kill"], aim, phrase)
             if is_front and workload.replicas > 1:
@@ -211,10 +215,8 @@ class ServicePlanner:
                 # To exit and be restarted is a sound way of replacing a worker.
                 kill_child = self._build_on(workload, SHAPES["killChild"], aim, phrase)
                 yield replace(kill_child, restarts=1, start_s=start_s)
-        pause, may_restart = (
-            self._build_on(workload, SHAPES["pause"], aim, phrase),
-            bool(list_liveness_probes(workload)),
-        )
+        pause = self._build_on(workload, SHAPES["pause"], aim, phrase)
+        may_restart = bool(list_liveness_probes(workload))
         yield replace(pause, restarts=int(may_restart), start_s=workload.ready_after_s or 0)
         for shape in SERVICE_SHAPES:
             if shape.scope == "pod":  # The pod goes on serving, so no caller loses it.

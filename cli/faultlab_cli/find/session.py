@@ -95,7 +95,10 @@ class Session:
         allows_data_loss: bool = False,
     ) -> None:
         self._allows_data_loss = allows_data_loss
-        self._subject, self._runner, self._recorder, self._results = subject, runner, recorder, results
+        self._subject = subject
+        self._runner = runner
+        self._recorder = recorder
+        self._results = results
         self._clock = clock
         self._started = clock()
         self.rng = random.Random(results.seed)

@@ -211,7 +211,8 @@ def select_repeated_settings(settings: Sequence[str], applied: Document) -> list
     A value with a secret is replaced by the word VALUE. `applied` is the scenario with the settings, since
     only that shows what a path such as `env.0.value` leads to.
     """
-    repeated, masked = [], mask_manifest(applied)
+    repeated = []
+    masked = mask_manifest(applied)
     for setting in settings:
         path, _, text = setting.partition("=")
         if path.split(".")[0] in _CHOSEN_FIELDS:

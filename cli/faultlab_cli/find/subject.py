@@ -59,7 +59,8 @@ class Subject:
 
     def build_data_rule(self, not_http: Collection[str] = (), *, allows_data_loss: bool = False) -> DataRule:
         """Returns the rule that decides what may be done. `not_http` were seen to use another protocol."""
-        load, inventory = self.load, self.inventory
+        load = self.load
+        inventory = self.inventory
         existing = self.existing if self.is_created_per_run else self.existing or inventory
         everyone = [*existing.workloads, *existing.lab_workloads] if existing else []
         members = self.members

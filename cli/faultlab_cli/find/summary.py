@@ -76,7 +76,8 @@ def describe_confirmation(finding: Finding) -> str:
 
 def describe_totals(results: Results) -> str:
     """Returns the last line of a search."""
-    runs, elapsed = format_count(results.runs, "run"), format_clock(results.elapsed_s)
+    runs = format_count(results.runs, "run")
+    elapsed = format_clock(results.elapsed_s)
     totals = f"{_describe_outcome(results)} ({runs} in {elapsed}, seed {results.seed})."
     totals = " ".join([totals, *describe_caveats(results)])
     if results.is_complete:

@@ -50,7 +50,9 @@ def select_entries(timeline: Sequence[Entry], kept: Sequence[int]) -> list[Entry
                 side.update(replacement | side)
             if "hitBy" in side:
                 side["hitBy"] = f"timeline.{kept.index(_get_referenced_index(side))}"
-    cut_s, busy_until_s, follows_dropped = 0.0, None, False
+    cut_s = 0.0
+    busy_until_s = None
+    follows_dropped = False
     for index in sorted(range(len(timeline)), key=lambda index: _get_start_s(timeline[index])):
         if index not in selected:
             follows_dropped = True
@@ -60,7 +62,8 @@ def select_entries(timeline: Sequence[Entry], kept: Sequence[int]) -> list[Entry
             earliest_s = START_S if busy_until_s is None else busy_until_s + CATCH_UP_S
             cut_s += max(0.0, start_s - earliest_s)
         selected[index]["at"] = _format_seconds(start_s - cut_s)
-        busy_until_s, follows_dropped = max(busy_until_s or 0.0, _get_end_s(timeline[index])), False
+        busy_until_s = max(busy_until_s or 0.0, _get_end_s(timeline[index]))
+        follows_dropped = False
     return list(selected.values())
 
 
@@ -98,7 +101,8 @@ def _get_end_s(entry: Entry) -> float:
     """Returns when the last round of the entry's fault is planned to end."""
     spec = entry["fault"]["spec"]
     repeat = spec.get("repeat") or {}
-    rounds, gap_s = int(repeat.get("times", 1)), Duration(repeat.get("gap", "0s")).seconds
+    rounds = int(repeat.get("times", 1))
+    gap_s = Duration(repeat.get("gap", "0s")).seconds
     return _get_start_s(entry) + rounds * Duration(spec["duration"]).seconds + (rounds - 1) * gap_s
 
 

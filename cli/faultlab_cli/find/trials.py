@@ -221,7 +221,8 @@ class TrialBuilder:
     """Combines the user's expectations with those that hold for any system."""
 
     def __init__(self, subject: Subject) -> None:
-        self._subject, self._is_service = subject, subject.is_service
+        self._subject = subject
+        self._is_service = subject.is_service
         spec = subject.source.spec
         self._timeout = Duration(spec.get("requestTimeout", "2s"))
         self.users: int | None = None
@@ -319,9 +320,11 @@ class TrialBuilder:
             defaults.append(self._expect_work(experiment))
             if not (self.control and self.control.withheld_logs):
                 defaults.append({"check": ERRORS_STOP.name})
-        check, limit = "errorRate", OUTAGE
+        check = "errorRate"
+        limit = OUTAGE
         if experiment.shape.symptom == "slowness":
-            check, limit = "latencyMs", str(round(SLOW_SHARE_OF_TIMEOUT * self._timeout.ms))
+            check = "latencyMs"
+            limit = str(round(SLOW_SHARE_OF_TIMEOUT * self._timeout.ms))
         defaults += [
             {"check": check, "during": "fault", "endpoint": endpoint, "atMost": limit}
             for endpoint in independent_endpoints[:MAX_BOUNDED_ENDPOINTS]

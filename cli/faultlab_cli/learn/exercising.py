@@ -23,7 +23,8 @@ class ExerciseSession:
     """One exercise and the student's file, which the session creates and reads but never changes."""
 
     def __init__(self, exercise: Exercise, path: Path) -> None:
-        self._exercise, self._path = exercise, path
+        self._exercise = exercise
+        self._path = path
         self._dialogue = Dialogue()
         self._hints_shown = 0
         self._checked_source: bytes | None = None
@@ -127,10 +128,12 @@ class ExerciseSession:
 
     def _check(self, source: bytes) -> None:
         """Checks this version of the student's code in a subprocess, and stores and prints the result."""
-        dialogue, code = self._dialogue, submission.decode(source)
+        dialogue = self._dialogue
+        code = submission.decode(source)
         dialogue.print_paragraphs(f"Running {self._path} ...", style="dim")
         result = submission.check_in_subprocess(self._exercise.name, code)
-        self._checked_source, self._result = source, result
+        self._checked_source = source
+        self._result = result
         if result.run:
             dialogue.print_paragraphs(
                 f"This is the smallest failing run that the simulator found. {self._exercise.legend}"
@@ -164,7 +167,8 @@ class ExerciseSession:
         self._dialogue.suggest_command(
             "To compare it with the lab's own code:", f"faultlab exercise {name} --solution"
         )
-        names, done = [exercise.name for exercise in list_exercises()], progress.read_done("exercises")
+        names = [exercise.name for exercise in list_exercises()]
+        done = progress.read_done("exercises")
         if remaining := [
             later_name for later_name in names[names.index(name) + 1 :] if later_name not in done
         ]:

@@ -128,7 +128,8 @@ def _refold_logs(before: Panel, state: Sequence[Panel]) -> Panel:
     current_panel = next((panel for panel in state if panel.title == before.title), None)
     if not isinstance(before, Logs) or not isinstance(current_panel, Logs):
         return before
-    current, logs = {log.name: log.entries for log in current_panel.logs}, []
+    current = {log.name: log.entries for log in current_panel.logs}
+    logs = []
     for log in before.logs:
         entries = current.get(log.name, ())
         is_refolded = _list_index_ranges(entries) != _list_index_ranges(log.entries) and _unfold_entries(

@@ -54,7 +54,8 @@ def _mentions(text: str, topic: str) -> bool:
 
     A prefix needs MIN_PREFIX_LENGTH letters, and a topic without words matches nothing.
     """
-    words, topic_words = set(split_words(text)), normalize_term(topic)
+    words = set(split_words(text))
+    topic_words = normalize_term(topic)
     for prefix in topic_words:
         begins_word = len(prefix) >= MIN_PREFIX_LENGTH and any(word.startswith(prefix) for word in words)
         if prefix not in words and not begins_word:

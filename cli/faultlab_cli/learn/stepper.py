@@ -45,7 +45,9 @@ def step_through(run: Run, dialogue: Dialogue | None = None) -> None:
         return
     folded = find_folded_steps(run.steps)
     stops = [index for index in range(len(run.steps)) if index not in folded]
-    index, playing, last = 0, False, len(run.steps) - 1
+    index = 0
+    playing = False
+    last = len(run.steps) - 1
     while index <= last:
         _print_step(dialogue.console, run, index, _stop_before(stops, index))
         playing = playing and index < last and not dialogue.is_interrupted_within(AUTOPLAY_STEP_S)
@@ -68,7 +70,8 @@ def find_folded_steps(steps: Sequence[Step]) -> set[int]:
     """
     folded = set()
     for index in range(1, len(steps) - 1):
-        step, before = steps[index], steps[index - 1]
+        step = steps[index]
+        before = steps[index - 1]
         is_repeated = not step.messages or any(step.messages == earlier.messages for earlier in steps[:index])
         looks_the_same = (step.members, step.cut) == (before.members, before.cut)
         if step.routine or (is_repeated and looks_the_same and is_same_state(step.state, before.state)):

@@ -77,11 +77,14 @@ def build_job(
         words += [_to_flag(option_name), _format_value(value)]
     if challenge is None:
         options = replace(Options(), **changes)
-        name, title, runs = options.workload, f"Workload {options.workload}", [options]
+        name = options.workload
+        title = f"Workload {options.workload}"
+        runs = [options]
     else:
         challenge = challenge.lower()
         runs = _build_challenge_runs(challenge, given_options, changes)
-        name, title = f"challenge-{challenge}", f"Challenge {challenge}: {CHALLENGES[challenge].title}"
+        name = f"challenge-{challenge}"
+        title = f"Challenge {challenge}: {CHALLENGES[challenge].title}"
         words = ["--challenge", challenge, *words]
     for options in runs:
         validate(options)

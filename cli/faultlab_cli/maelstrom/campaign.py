@@ -55,7 +55,9 @@ class Campaign:
     """One call of `faultlab test`."""
 
     def __init__(self, job: Job, out: Path | None, output: Output, echo: EchoOptions) -> None:
-        self._job, self._output, self._echo = job, output, echo
+        self._job = job
+        self._output = output
+        self._echo = echo
         self._folder = out or _create_unique_folder(job.name)
         self._is_in_results = out is None
         check_folder(self._folder)
@@ -138,7 +140,8 @@ class Campaign:
         """Prints a run's verdict with its evidence and file paths, and the command to repeat the run unless
         it passed.
         """
-        console, tables = self._console, result.tables
+        console = self._console
+        tables = result.tables
         lines = [Text(escape_to_one_line(line)) for line in result.drawing]
         if tables.messages:
             lines += _render_messages(tables.messages)
@@ -157,7 +160,8 @@ class Campaign:
 
     def _shrink(self, failed: JudgedRun, folder: Path) -> None:
         """Repeats a failed run with fewer faults, and prints the smallest set with which it still fails."""
-        options, decisive = failed.record.options, failed.judgement.decisive
+        options = failed.record.options
+        decisive = failed.judgement.decisive
         assert decisive
         if not (planned := plan_faults(options)):
             return

@@ -137,10 +137,8 @@ def _build_traffic_figures(traffic: Traffic) -> tuple[Figure, ...]:
 
 def _build_fault_record(injection: Injection, started: datetime) -> FaultRecord:
     """Converts an injection into a verdict's fault, which is observed if it hit a message or a node."""
-    began, ended = (
-        _format_wall_time(started, injection.start_ns),
-        _format_wall_time(started, injection.end_ns),
-    )
+    began = _format_wall_time(started, injection.start_ns)
+    ended = _format_wall_time(started, injection.end_ns)
     observed = began if injection.hits or injection.node else None
     return FaultRecord(
         injection.kind, injection.kind, began, observed, ended, ended, does=injection.description

@@ -53,7 +53,8 @@ def _format_log_line(line: LogLine) -> str:
 
 def write_files(result: JudgedRun, folder: Path) -> None:
     """Writes a run's verdict, history, messages, logs, diagram and report, creating the folder."""
-    record, verdict = result.record, result.verdict
+    record = result.record
+    verdict = result.verdict
     (folder / LOGS_FOLDER).mkdir(parents=True, exist_ok=True)
     (folder / VERDICT_FILE).write_bytes(msgspec.json.format(msgspec.json.encode(verdict), indent=2) + b"\n")
     write_events(folder / HISTORY_FILE, record.history.events)
@@ -83,7 +84,8 @@ def write_files(result: JudgedRun, folder: Path) -> None:
 
 def _render_diagram(result: JudgedRun) -> str:
     """Draws the messages that show a failure, or otherwise the first messages of the load."""
-    summary, shows_failure = result.verdict.lesson, result.verdict.verdict == "Fail" and result.scene.messages
+    summary = result.verdict.lesson
+    shows_failure = result.verdict.verdict == "Fail" and result.scene.messages
     assert summary
     scene = result.scene if shows_failure else build_overview(result.record)
     facts = {

@@ -112,7 +112,8 @@ def mark_latest(results_folder: Path, folder: Path) -> None:
 
     Leaves a real file or folder of that name alone, and ignores a failure to create the link.
     """
-    link, temporary_link = results_folder / LATEST, results_folder / f".{LATEST}-{os.getpid()}"
+    link = results_folder / LATEST
+    temporary_link = results_folder / f".{LATEST}-{os.getpid()}"
     if link.exists() and not link.is_symlink():
         return
     # Some file systems have no links, which must not cost the user a verdict.

@@ -59,7 +59,8 @@ def _build_lost_values_table(judgement: Judgement) -> TableRecord | None:
                 f"key {key} at {', '.join(_format_ranges(offsets))}" for key, offsets in values.items()
             )
         else:
-            count, text = len(values), ", ".join(_format_ranges(values))
+            count = len(values)
+            text = ", ".join(_format_ranges(values))
         if len(text) > MAX_CELL_LENGTH:
             text = text[:MAX_CELL_LENGTH].rpartition(" ")[0] + " ... (verdict.json has all)"
         rows.append((node, f"{count:,}", text))

@@ -157,7 +157,8 @@ def _forward_log(notify: Callable[[str], object]) -> Iterator[None]:
             """Passes the record's message, indented, to `notify`."""
             notify(f"  {record.getMessage()}")
 
-    logger, handler = logging.getLogger("faultlab"), Handler()
+    logger = logging.getLogger("faultlab")
+    handler = Handler()
     level = logger.level
     logger.setLevel(logging.INFO)
     logger.addHandler(handler)

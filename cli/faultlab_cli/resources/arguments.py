@@ -22,7 +22,8 @@ def resolve_refs(kube: Kube, words: Sequence[str]) -> list[ResourceRef]:
     """
     if any("/" in word for word in words):
         return [_parse_kind_and_name(kube, word) for word in words]
-    kinds, names = words[0], words[1:]
+    kinds = words[0]
+    names = words[1:]
     resources: list[Resource] = []
     for kind in kinds.split(","):
         if kind:

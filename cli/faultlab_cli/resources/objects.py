@@ -113,7 +113,8 @@ def delete_files(
         raise CliError(f"{', '.join(paths)}: no manifest found")
     targets: list[tuple[Resource, str, str]] = []
     for document in filterfalse(skips, reversed(documents)):
-        resource, metadata = kube.find_manifest_resource(document), document["metadata"]
+        resource = kube.find_manifest_resource(document)
+        metadata = document["metadata"]
         targets.append((resource, metadata["name"], metadata.get("namespace") or namespace))
     _delete(kube, console, targets, wait_s)
 

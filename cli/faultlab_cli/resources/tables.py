@@ -155,7 +155,8 @@ class _Watch:
         A deleted object gets its last row, as in a watch.
         """
         table = self._kube.get(self._path, params=self._params, headers={"Accept": TABLE})
-        before, self._rows = self._rows, {_get_identity(row): row for row in table.get("rows") or ()}
+        before = self._rows
+        self._rows = {_get_identity(row): row for row in table.get("rows") or ()}
         changed_rows = [row for identity, row in before.items() if identity not in self._rows]
         for identity, row in self._rows.items():
             if identity not in before or _get_resource_version(

@@ -84,7 +84,8 @@ class RunCommand:
 
     def _run_single(self, variant: Variant) -> int:
         """Runs one scenario, compares it with an earlier run if asked, and returns the exit code."""
-        name, out = variant.document["metadata"]["name"], self.out
+        name = variant.document["metadata"]["name"]
+        out = self.out
         self._announce(variant)
         if self.keep:
             if self.target.is_simulation:

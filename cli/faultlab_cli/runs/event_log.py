@@ -69,7 +69,8 @@ class EventLog:
 
     def _print_event(self, event: RunEvent) -> None:
         """Prints an event with its local time. A late event gets a note with its time instead."""
-        time_ns, text = parse_wall_ns(event.wall_time), escape_to_one_line(event.message)
+        time_ns = parse_wall_ns(event.wall_time)
+        text = escape_to_one_line(event.message)
         clock = datetime.fromisoformat(event.wall_time).astimezone().strftime("%H:%M:%S.%f")[:-3]
         if time_ns < self._latest_ns:  # It came too late to be sorted in, and times must not run backwards.
             clock, text = " " * len(clock), f"{text} (reported late; it happened at {clock})"
@@ -150,7 +151,8 @@ class _EventRewriter:
 
         An Injected event is remembered, and gives its fault the next label, such as `Fault 1`.
         """
-        name, effect = event.subject or "", facts_of(event, FaultEffect)
+        name = event.subject or ""
+        effect = facts_of(event, FaultEffect)
         if event.type == "Injected":
             self._injection_events[name] = event
             label = self._fault_labels.setdefault(name, f"Fault {len(self._fault_labels) + 1}")
@@ -198,7 +200,8 @@ class _EventRewriter:
             self._lowered_rates = first_rate, change.new_rate
             return ""
         if change.by == "machine":
-            has_stalled, self._has_stalled = self._has_stalled, True
+            has_stalled = self._has_stalled
+            self._has_stalled = True
             length = format_duration(change.lasted_ns)
             return "" if has_stalled else f"This machine is busy: the load stalled for {length}."
         return event.message

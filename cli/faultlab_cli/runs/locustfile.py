@@ -61,7 +61,8 @@ def with_locustfile(
     if os.path.isdir(file):
         file /= DEFAULT_KEY
     text = _read_source(file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task")
-    cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
+    cwd = Path.cwd()
+    file = Path(os.path.realpath(file.parent)) / file.name
     bundle = Bundle(file, cwd, include, exclude)
     settings = collect_settings(file, cwd, bundle.is_excluded)
     env = settings.env | _as_mapping(locustfile.get("env"))
@@ -109,12 +110,11 @@ def with_client(
     if os.path.isdir(file):
         file /= DEFAULT_FILE
     text = _read_source(file, "--client", "`class Client` with the workload's methods")
-    cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
-    bundle, settings, env = (
-        Bundle(file, cwd, include, exclude),
-        LocustSettings(),
-        _as_mapping(client.get("env")),
-    )
+    cwd = Path.cwd()
+    file = Path(os.path.realpath(file.parent)) / file.name
+    bundle = Bundle(file, cwd, include, exclude)
+    settings = LocustSettings()
+    env = _as_mapping(client.get("env"))
     fields: dict[str, Any] = {"inline": text}
     if file.is_file():
         texts = {name: str(value) for name, value in env.items()}

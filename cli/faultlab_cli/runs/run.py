@@ -143,7 +143,8 @@ class RunningScenario:
         title = ManifestSecrets(spec).masker.mask(spec["title"]) if spec.get("title") else self.name
         print_title(self._console, title)
         screen = LiveScreen(f"{title}  ·  {self._namespace}/{self.name}")
-        console, log = self._console, EventLog(self._console)
+        console = self._console
+        log = EventLog(self._console)
         live = Live(console=console, auto_refresh=False, transient=True) if console.is_terminal else None
         with live or contextlib.nullcontext():
             try:

@@ -47,7 +47,8 @@ class Admission:
         Raises CliError if a server would refuse the object or drop a field. The message is the one that
         `faultlab run` prints for a cluster.
         """
-        api_version, kind = document.get("apiVersion"), document.get("kind")
+        api_version = document.get("apiVersion")
+        kind = document.get("kind")
         if not api_version or not kind:
             raise CliError("a manifest needs apiVersion, kind and metadata.name")
         namespaced = {**document, "metadata": {**document["metadata"], "namespace": self._namespace}}

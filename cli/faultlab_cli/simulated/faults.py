@@ -83,7 +83,8 @@ class SimulatedFaults:
 
         Stores the function with which `heal` repairs them.
         """
-        spec, links = NetworkPartitionSpec.model_validate(manifest["spec"]), self._simulation.network
+        spec = NetworkPartitionSpec.model_validate(manifest["spec"])
+        links = self._simulation.network
         selection = select(spec, scope.roster, scope.load_pods, seed)
 
         def is_cut() -> bool:

@@ -20,7 +20,8 @@ class _Link:
 
     def __call__(self, arrival_ns: int, size: int, repeatable: bool) -> list[int]:
         """Returns the times at which a message arrives: none if it is lost, several if it is duplicated."""
-        message, times = bytes(size), [arrival_ns / 1e9]
+        message = bytes(size)
+        times = [arrival_ns / 1e9]
         for stage in self._stages:
             if isinstance(stage.effect, effects.Duplicate) and not repeatable:
                 continue

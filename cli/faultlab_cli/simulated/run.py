@@ -123,9 +123,11 @@ async def _run_phases(world: SimulatedEnvironment) -> tuple[float, Progress]:
 
     The scenario's state machine limits the length of each phase.
     """
-    scenario, progress = world.scenario, Progress()
+    scenario = world.scenario
+    progress = Progress()
     while True:
-        observation, now = await world.observe(), world.now()
+        observation = await world.observe()
+        now = world.now()
         step = plan(scenario.metadata.name, scenario.spec, progress, observation, parse_time(now))
         for action in step.actions:
             await world.perform(action)

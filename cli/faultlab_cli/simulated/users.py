@@ -83,7 +83,8 @@ class SimulatedLoad:
         when the load no longer runs.
         """
         assert self._begun_at_ns is not None
-        worker, loop = self._worker, self.simulation.loop
+        worker = self._worker
+        loop = self.simulation.loop
         if worker.phase not in ("starting", "running"):
             return
         at_ms = (loop.now - self._begun_at_ns) / 1e6
@@ -197,7 +198,8 @@ class SimConnection:
 
     def open(self, timeout_s: float) -> None:
         """Simulates the handshake. Raises NotSent if the member does not listen, or cannot be reached."""
-        pending, simulation = _PendingReply(self._users, self._member), self._users.simulation
+        pending = _PendingReply(self._users, self._member)
+        simulation = self._users.simulation
 
         def arrive() -> None:
             if self._can_reach_member():

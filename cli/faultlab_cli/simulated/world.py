@@ -246,10 +246,12 @@ class SimulatedEnvironment:
 
     def _note_violation(self) -> None:
         """Takes the simulator's pending invariant violation, if any, and records an event for the judge."""
-        violation, self.sim.observer.violation = self.sim.observer.violation, None
+        violation = self.sim.observer.violation
+        self.sim.observer.violation = None
         if violation is not None:
             # These concern the whole system, but the judge reads members' events.
-            subject, now = next(iter(self.sim.machines)), self.now()
+            subject = next(iter(self.sim.machines))
+            now = self.now()
             self.recorder.add(
                 "member",
                 "InvariantViolated",

@@ -23,7 +23,8 @@ def find_mix_warnings(manifest: Manifest, document: dict[str, Any]) -> list[Diag
     load = document
     for name in path:
         load = _get_map(load, name)
-    workload, mix = CLIENT_WORKLOADS.get(str(load.get("workload"))), _get_map(load, "mix")
+    workload = CLIENT_WORKLOADS.get(str(load.get("workload")))
+    mix = _get_map(load, "mix")
     if workload is None or mix.get("read") is not None or not any(map(mix.get, workload.weights)):
         return []
     usual = workload.weights.get("read", _DEFAULT_READ_WEIGHT)

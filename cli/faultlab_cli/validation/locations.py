@@ -102,7 +102,8 @@ def _find_duplicate_keys(manifest: Manifest) -> Iterator[Diagnostic]:
         elif isinstance(node, yaml.MappingNode):
             lines: dict[str, int] = {}
             for key, value in node.value:
-                name, line = str(key.value), key.start_mark.line + 1
+                name = str(key.value)
+                line = key.start_mark.line + 1
                 if name in lines and key.tag != MERGE_TAG:
                     field = format_path((*path, name))
                     message = f"{field}: duplicate key; the value on line {lines[name]} is ignored"

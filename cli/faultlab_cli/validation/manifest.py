@@ -76,7 +76,8 @@ class _ManifestCheck:
 
         Returns the lab's kind that the document has or resembles, or None for any other kind.
         """
-        kind, api_version = document.get("kind"), document.get("apiVersion")
+        kind = document.get("kind")
+        api_version = document.get("apiVersion")
         group, has_group, _ = str(api_version or "").partition("/")
         # Another operator's group may have kinds with the same names as ours.
         is_ours = group == GROUP or (not has_group and str(kind) in self._schemas.kinds)
@@ -120,7 +121,8 @@ class _ManifestCheck:
 
     def _find_builtin_schema(self, document: Document) -> Schema | None:
         """Returns the schema of the document's kind if it is a known Kubernetes kind, or else None."""
-        api_version, kind = document.get("apiVersion"), document.get("kind")
+        api_version = document.get("apiVersion")
+        kind = document.get("kind")
         if isinstance(api_version, str) and isinstance(kind, str):
             return self._schemas.get_builtin_schema(api_version, kind)
         return None
@@ -239,7 +241,8 @@ class _ManifestCheck:
             starts_with(mistake_path, path) for mistake_path in mistake_paths
         ):
             return False
-        kind, name = str(reference.get("kind")), str(reference.get("name"))
+        kind = str(reference.get("kind"))
+        name = str(reference.get("name"))
         own_systems = list_systems(scenario)
         if (kind, name) in own_systems:
             return True

@@ -202,7 +202,8 @@ def _describe_choice_problem(node: Node) -> str:
 
 def _describe_type_problem(node: Node) -> str:
     """Describes a wrong type. It never quotes the value, which may be a misplaced secret."""
-    value, expected = node.value, _get_expected_type(node.schema)
+    value = node.value
+    expected = _get_expected_type(node.schema)
     problem = f"must be {_EXPECTED.get(expected, 'something else')}"
     if expected == "string" and isinstance(value, int | float):
         # Imported late, so that checking a valid manifest does not load the operator's models.
@@ -250,16 +251,20 @@ def _build_unknown_field_mistake(node: Node, key: str) -> Mistake:
     name, *rest = re.split(r"[:=]", key, maxsplit=1)
     intended_path: FieldPath | None
     if rest and name in fields:
-        intended_path, advice = (*node.path, name), f"write `{name}: VALUE`, with a colon and a space"
+        intended_path = (*node.path, name)
+        advice = f"write `{name}: VALUE`, with a colon and a space"
     else:
         misplaced = _find_misplaced(node, name)
         similar = find_closest(name, [field for field in fields if field != name])
         if misplaced and not (similar and similar.lower().rstrip("s") == name.lower().rstrip("s")):
-            intended_path, advice = misplaced, advise_on_indentation(misplaced)
+            intended_path = misplaced
+            advice = advise_on_indentation(misplaced)
         elif similar:
-            intended_path, advice = (*node.path, similar), f"did you mean {similar}?"
+            intended_path = (*node.path, similar)
+            advice = f"did you mean {similar}?"
         else:
-            intended_path, advice = None, _advise_on_valid_fields(fields, node)
+            intended_path = None
+            advice = _advise_on_valid_fields(fields, node)
     return Mistake((*node.path, name), f"unknown field; {advice}", Cause.UNKNOWN_FIELD, intended_path)
 
 

@@ -84,7 +84,8 @@ def follow_events(
 
     `on_error` receives the reason when the stream breaks off, and an empty string when it resumes.
     """
-    feed, extractor = Feed(follow(operator, back_s)), None
+    feed = Feed(follow(operator, back_s))
+    extractor = None
     buffer: ReorderBuffer[Mark] = ReorderBuffer(REORDER_DELAY_S, lambda mark: mark.at_ms)
     while True:
         for update in feed.take(REORDER_DELAY_S / 4):

@@ -40,11 +40,14 @@ class MarkExtractor:
                     yield from self.iter_new_marks(run)
                 return
             case Fault():
-                namespace, marks = parse_namespace(change.id), list(iter_fault_marks(change))
+                namespace = parse_namespace(change.id)
+                marks = list(iter_fault_marks(change))
             case Run():
-                namespace, marks = change.namespace, list(iter_run_marks(change))
+                namespace = change.namespace
+                marks = list(iter_run_marks(change))
             case Mark():
-                namespace, marks = parse_namespace(change.of or ""), [change]
+                namespace = parse_namespace(change.of or "")
+                marks = [change]
             case _:
                 return
         if self._namespace not in (None, namespace):

@@ -28,7 +28,8 @@ DOWN_KEYS: Final = ("j", "\x1b[B", "\x1bOB")
 
 def print_once(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
     """Fetches the lab's recent history from the operator, and prints a single frame of `faultlab top`."""
-    state, now_ms = LabState(namespace), 0
+    state = LabState(namespace)
+    now_ms = 0
     for change in read_until_now(Feed(follow(operator, HISTORY_S)), HISTORY_S):
         state.apply(change)
         now_ms = max(now_ms or change.at_ms + HISTORY_S * 1000, change.at_ms)
@@ -43,12 +44,11 @@ def watch(operator: OperatorPod, console: Console, namespace: str | None = None)
 
     The keys for up and down scroll.
     """
-    feed, state, clock = (
-        Feed(follow(operator, HISTORY_S)),
-        LabState(namespace),
-        OperatorClock(HISTORY_S * 1000),
-    )
-    stream_error, first_line = "", 0
+    feed = Feed(follow(operator, HISTORY_S))
+    state = LabState(namespace)
+    clock = OperatorClock(HISTORY_S * 1000)
+    stream_error = ""
+    first_line = 0
     with capture_keyboard() as read_keys, Live(console=console, screen=True, auto_refresh=False) as live:
         while True:
             for key in read_keys():

@@ -59,7 +59,10 @@ class LabState:
         match change:
             case Lab():
                 self.world = change.world
-                self.systems, self.loads, self.faults, self.runs = {}, {}, {}, {}
+                self.systems = {}
+                self.loads = {}
+                self.faults = {}
+                self.runs = {}
                 states: tuple[System | Load | Fault | Run, ...] = (
                     *change.systems,
                     *change.loads,

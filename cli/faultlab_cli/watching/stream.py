@@ -47,7 +47,9 @@ def follow(operator: OperatorPod, back_s: int) -> Iterator[StreamEvent]:
 
     Raises CliError if retrying cannot help: the operator has no such stream, or its world has ended.
     """
-    last_event_id, is_broken, last_contact = "", False, time.monotonic()
+    last_event_id = ""
+    is_broken = False
+    last_contact = time.monotonic()
     while True:
         missed_s = int(time.monotonic() - last_contact) + MARGIN_S if last_event_id else back_s
         path = f"{STREAM_PATH}?back={min(missed_s, OPERATOR_HISTORY_S)}"
@@ -58,7 +60,8 @@ def follow(operator: OperatorPod, back_s: int) -> Iterator[StreamEvent]:
                     last_event_id = event_id
                     if is_broken:
                         yield ConnectionChange("")
-                    is_broken, last_contact = False, time.monotonic()
+                    is_broken = False
+                    last_contact = time.monotonic()
                     yield change
         except (OperatorUnavailable, Unreachable) as error:
             reason = str(error)

@@ -34,7 +34,8 @@ _TIMEOUT_S: Final = 15.0
 
 def locate(pod: Document, container: str | None = None) -> PodLocation:
     """Returns where the pod's container runs. Raises AgentError if there is nothing to measure."""
-    location, name = locate_container(pod, container), pod["metadata"]["name"]
+    location = locate_container(pod, container)
+    name = pod["metadata"]["name"]
     if location is not None:
         return location
     if container is None or locate_network(pod) is None:
@@ -143,7 +144,8 @@ class WitnessCluster(ExitStack):
 
         `wait_ms` is how long the agent may work on it. Raises AgentError.
         """
-        client, url = self._client, f"http://127.0.0.1:{self._forward_to_agent(node)}{path}"
+        client = self._client
+        url = f"http://127.0.0.1:{self._forward_to_agent(node)}{path}"
         try:
             response = await asyncio.to_thread(
                 client.post, url, content=msgspec.json.encode(body), timeout=_TIMEOUT_S + wait_ms / 1000

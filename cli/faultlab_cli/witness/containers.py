@@ -103,7 +103,8 @@ async def _measure_time_chaos(experiment: Experiment, target: Target) -> Result:
     """Measures each claimed clock's offset in the container, and compares it with `timeOffset`."""
     claimed = parse_seconds(experiment.spec.time_offset, signed=True)
     tolerance = max(abs(claimed) * 0.01, TOLERANCE_MS / 1000)
-    figures, results = await target.measure("clocks"), []
+    figures = await target.measure("clocks")
+    results = []
     for clock in experiment.spec.clock_ids or ("CLOCK_REALTIME",):
         if clock in _CLOCKS:
             offset = figures[_CLOCKS[clock]]
@@ -133,13 +134,15 @@ async def _measure_io_chaos(experiment: Experiment, target: Target) -> Result:
 
 def _judge_file_calls(spec: Spec, method: str, figures: dict[str, float]) -> Result:
     """Compares one file method's share of errors, or its mean duration, with the IOChaos's claim."""
-    calls, chance = int(figures[f"{method}.calls"]), spec.percent / 100
+    calls = int(figures[f"{method}.calls"])
+    chance = spec.percent / 100
     if spec.action == "fault":
         error = errno.errorcode.get(spec.errno, str(spec.errno))
         failed = int(figures.get(f"{method}.{error}", 0))
         verdict = confirm_if(failed == calls) if chance == 1 else judge_share(failed, calls, chance)
         return Result(verdict, f"{failed:,} of {calls:,} {method} calls failed with {error}")
-    delay_ms, mean_ms = parse_seconds(_get_io_delay(spec)) * 1000, figures[f"{method}.seconds"] * 1000 / calls
+    delay_ms = parse_seconds(_get_io_delay(spec)) * 1000
+    mean_ms = figures[f"{method}.seconds"] * 1000 / calls
     margin = delay_ms * (chance * TOLERANCE + Z_SCORE * math.sqrt(chance * (1 - chance) / calls))
     min_ms, max_ms = delay_ms * chance - margin, delay_ms * chance + margin + _DISK_MS
     text = f"{calls:,} {method} calls took {mean_ms:.1f} ms on average"
@@ -155,7 +158,8 @@ def _get_io_delay(spec: Spec) -> str:
 
 async def _measure_stress_chaos(experiment: Experiment, target: Target) -> Result:
     """Measures the CPU and memory that stressors take in the container, and compares both with the claim."""
-    cpu, memory = experiment.spec.stressors.cpu, experiment.spec.stressors.memory
+    cpu = experiment.spec.stressors.cpu
+    memory = experiment.spec.stressors.memory
     if cpu is None and memory is None:
         return Result("inconclusive", "stressngStressors are not interpreted")
     figures = await target.measure("activity")
@@ -167,12 +171,14 @@ def _judge_cpu(stressor: Stressor, figures: dict[str, float], limit: float) -> R
     """Compares the claimed CPU load with the cores that added processes use or, without that figure, with the
     time for which the program was stopped.
     """
-    claimed, stopped = stressor.workers * stressor.load / 100, figures["stoppedShare"]
+    claimed = stressor.workers * stressor.load / 100
+    stopped = figures["stoppedShare"]
     if "foreignCores" not in figures:
         lost = claimed / (claimed + 1)
         text = f"stopped {stopped * 100:.0f} % of the time; such a load on its core takes {lost * 100:.0f} %"
         return Result(confirm_if(stopped > _IDLE_SHARE and abs(stopped - lost) <= TOLERANCE), text)
-    cores, expected = figures["foreignCores"], min(claimed, limit)
+    cores = figures["foreignCores"]
+    expected = min(claimed, limit)
     text = f"added processes use {cores:.2f} cores"
     if _IDLE_SHARE < cores < expected * (1 - TOLERANCE):
         return Result("inconclusive", f"{text}; the node or the limit may leave them no more")
@@ -269,7 +275,8 @@ def _describe_io_claim(spec: Spec) -> str:
 
 def _describe_stress_claim(spec: Spec) -> str:
     """Returns a phrase with a StressChaos's CPU load and memory, or "stress" if it states neither."""
-    cpu, memory = spec.stressors.cpu, spec.stressors.memory
+    cpu = spec.stressors.cpu
+    memory = spec.stressors.memory
     parts = (
         f"a load of {cpu.workers * cpu.load} % of a core" if cpu else "",
         _describe_memory_claim(memory.size) if memory else "",

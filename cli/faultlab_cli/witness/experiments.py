@@ -64,7 +64,8 @@ class Witness:
         If the experiment is paused or over, an effect that remains is a mismatch, and a missing effect is
         inconclusive.
         """
-        experiment, spec = self._experiment, self._spec
+        experiment = self._experiment
+        spec = self._spec
         claim = (
             KINDS[experiment.kind].describe_claim(spec)
             if experiment.kind in KINDS
@@ -77,13 +78,16 @@ class Witness:
         verdict, summary = await self._judge(start)
         findings = sorted(self._findings, key=lambda finding: finding.subject)
         if ended_earlier and any(finding.verdict == "confirmed" for finding in findings):
-            verdict, summary = "mismatch", f"{ended_earlier}, but the effect is still there"
+            verdict = "mismatch"
+            summary = f"{ended_earlier}, but the effect is still there"
         elif verdict == "mismatch" and (ended := experiment.explain_inactive(now())):
-            verdict, summary = "inconclusive", f"{summary}, but {ended}"
+            verdict = "inconclusive"
+            summary = f"{summary}, but {ended}"
         if experiment.metadata.creation_timestamp is None:
             summary += "; the manifest is not applied in this cluster"
         if experiment.kills and start.assumed and verdict != "confirmed":
-            verdict, summary = "inconclusive", f"{summary}, so say with --since when it began"
+            verdict = "inconclusive"
+            summary = f"{summary}, so say with --since when it began"
         name = f"{experiment.kind} {self._namespace}/{experiment.name}"
         return Report(name, verdict, claim, summary, findings)
 
@@ -160,7 +164,8 @@ class Witness:
 
         If the experiment does not say which are hit, one confirmed container is enough.
         """
-        metadata, present = pod["metadata"], list_container_names(pod)
+        metadata = pod["metadata"]
+        present = list_container_names(pod)
         named = self._experiment.list_chosen_containers(metadata["namespace"], metadata["name"])
         named = () if self._spec.hits_all_containers else named or self._spec.containers
         # Chaos Mesh skips the names that a pod does not have.
@@ -193,7 +198,8 @@ class Witness:
 
         async def measure() -> Result:
             assert self._spec.http is not None
-            target, names = locate(pod), {selected_pod["metadata"]["name"] for selected_pod in selected}
+            target = locate(pod)
+            names = {selected_pod["metadata"]["name"] for selected_pod in selected}
             neighbours = self._cluster.select(Selector(), target.ref.namespace)
             locations = (
                 locate_network(neighbour) for neighbour in neighbours if not explain_protection(neighbour)
@@ -208,7 +214,8 @@ class Witness:
 
     async def _measure_traffic(self, pod: Document) -> Verdict:
         """Measures a pod's traffic to external targets and to other pods, and combines the verdicts."""
-        spec, location = self._spec, locate_network(pod)
+        spec = self._spec
+        location = locate_network(pod)
         if location is None:
             return self._record(Finding(pod["metadata"]["name"], "inconclusive", "the pod is not running"))
         verdicts = []
@@ -274,7 +281,8 @@ class Witness:
         """Returns the task that measures one direction of a link. Each direction is measured only once."""
 
         async def measure() -> Verdict:
-            claim, amounts = self._spec.link_claim(), self._spec.compute_adjusted_shares()
+            claim = self._spec.link_claim()
+            amounts = self._spec.compute_adjusted_shares()
             # Other measurements from the same pod would take a share of its bandwidth.
             async with self._senders[source] if claim.bits_per_s else nullcontext(), self._slots:
                 return self._record(

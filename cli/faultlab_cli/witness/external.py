@@ -92,7 +92,8 @@ def _judge_delay(connections: Sequence[SeenConnection], claim: LinkClaim, direct
     new = [connection for connection in answered if connection.is_new]
     took_ms = statistics.median(connection.round_trip_ms for connection in new or answered)
     min_ms = (claim.delay_ms - claim.jitter_ms) * directions * (1 - TOLERANCE)
-    text, figures = f"round trips to the hosts take {took_ms:.1f} ms", {"roundTripMs": took_ms}
+    text = f"round trips to the hosts take {took_ms:.1f} ms"
+    figures = {"roundTripMs": took_ms}
     if took_ms < max(min_ms, claim.delay_ms / 10):
         is_certain = bool(new) or took_ms < claim.delay_ms / 10
         return Result("mismatch" if is_certain else "inconclusive", text, figures)

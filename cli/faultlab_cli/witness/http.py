@@ -97,10 +97,8 @@ def judge_responses(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
 
 def _judge_delay(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
     """Yields a result that compares the fastest response with the claimed delay, if a delay is claimed."""
-    claimed_ms, took_ms = (
-        parse_seconds(spec.delay or "0") * 1000,
-        min(response.took_ms for response in responses),
-    )
+    claimed_ms = parse_seconds(spec.delay or "0") * 1000
+    took_ms = min(response.took_ms for response in responses)
     if not claimed_ms:
         return
     text = f"the answer took {took_ms:.0f} ms"
@@ -117,7 +115,8 @@ def _judge_changes(responses: Sequence[Fetched], spec: HttpSpec) -> Iterator[Res
 
     A change to the request is inconclusive.
     """
-    replace, patch = spec.replace, spec.patch
+    replace = spec.replace
+    patch = spec.patch
     if not spec.on_response:
         if replace != Replace() or patch != Patch():
             yield Result("inconclusive", "a change to the request does not show in the answer")

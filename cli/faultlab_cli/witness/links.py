@@ -54,7 +54,8 @@ async def witness_link(
     `amounts` are the claim's shares that netem would change.
     """
     subject = f"{source.ref.name} → {target.ref.name}"
-    forth, back = probes.list_paths(source, target), probes.list_paths(target, source)
+    forth = probes.list_paths(source, target)
+    back = probes.list_paths(target, source)
     if not forth:
         return Finding(subject, "inconclusive", "the pods have no address family in common")
     wait_ms = min(MAX_WAIT_MS, 1000 + math.ceil(2 * claim.delay_ms + claim.jitter_ms))
@@ -187,7 +188,8 @@ def summarize_rate(
         return {}
     first, last = steady[0], steady[-1]
     gaps_ns = [later.received_ns - earlier.received_ns for earlier, later in itertools.pairwise(steady)]
-    gap_ns, typical_ns = statistics.fmean(gaps_ns), statistics.median(gaps_ns)
+    gap_ns = statistics.fmean(gaps_ns)
+    typical_ns = statistics.median(gaps_ns)
     if typical_ns > 1e6:  # Other traffic stretches some gaps; shorter ones than this are blurred by batching.
         gap_ns = min(gap_ns, typical_ns)
     offered = (last.sequence - first.sequence) * packet_bits * 1e9 / max(1, last.sent_ns - first.sent_ns)
@@ -216,8 +218,11 @@ def judge_effects(figures: dict[str, float], claim: LinkClaim, *, same_clock: bo
     An empty claim is judged as an undisturbed link. If nothing arrived, the verdict is inconclusive, unless
     total loss is claimed.
     """
-    sent, received = int(figures["sent"]), int(figures["received"])
-    lost, duplicated, corrupted = sent - received, int(figures["duplicated"]), int(figures["corrupted"])
+    sent = int(figures["sent"])
+    received = int(figures["received"])
+    lost = sent - received
+    duplicated = int(figures["duplicated"])
+    corrupted = int(figures["corrupted"])
     if claim.loss == 1:
         yield confirm_if(not received)
         return
@@ -254,7 +259,8 @@ def _judge_delay(figures: dict[str, float], claim: LinkClaim, *, same_clock: boo
         return "inconclusive"
     sampling_ms = Z_SCORE * figures["jitterMs"] / math.sqrt(figures["received"])
     tolerance = max(claim.delay_ms * TOLERANCE, TOLERANCE_MS) + sampling_ms
-    forth, back = figures["delayMs"], figures.get("reverseDelayMs")
+    forth = figures["delayMs"]
+    back = figures.get("reverseDelayMs")
     matches = abs(forth - claim.delay_ms) <= tolerance and forth >= (claim.delay_ms / 2 or -tolerance)
     if same_clock or abs(forth) <= TOLERANCE_MS:
         return confirm_if(matches)
@@ -272,7 +278,8 @@ def _judge_rate(figures: dict[str, float], claimed: float) -> Verdict:
     """Compares the measured bit rate with the claimed limit. Inconclusive if the sender was too slow."""
     if "bitsPerSecond" not in figures:
         return "inconclusive"
-    measured, offered = figures["bitsPerSecond"], figures["offeredBitsPerSecond"]
+    measured = figures["bitsPerSecond"]
+    offered = figures["offeredBitsPerSecond"]
     if measured <= claimed * (1 + TOLERANCE) and offered < measured * (1 + 2 * TOLERANCE):
         return "inconclusive"  # The sender was the bottleneck.
     # The kernel's shapers count each packet's Ethernet header too, which matters for small packets.
@@ -282,7 +289,8 @@ def _judge_rate(figures: dict[str, float], claimed: float) -> Verdict:
 
 def _describe_figures(figures: dict[str, float]) -> str:
     """Returns a link's measured delay, loss, other damage and bit rate as one phrase."""
-    sent, received = figures["sent"], figures["received"]
+    sent = figures["sent"]
+    received = figures["received"]
     if not received:
         return f"none of {sent:,.0f} datagrams arrived"
     parts = [f"loss {(1 - received / sent) * 100:.1f} % of {sent:,.0f}"]

@@ -293,14 +293,16 @@ class Experiment(_ManifestStruct, frozen=True):
 
     def list_chosen_containers(self, namespace: str, pod: str) -> tuple[str, ...]:
         """Returns the containers of a pod that Chaos Mesh says it chose."""
-        prefix, records = f"{namespace}/{pod}/", self.status.experiment.container_records or ()
+        prefix = f"{namespace}/{pod}/"
+        records = self.status.experiment.container_records or ()
         return tuple(record.id.removeprefix(prefix) for record in records if record.id.startswith(prefix))
 
     def explain_inactive(self, now: datetime) -> str:
         """Returns why the experiment should have no effect at this time, or an empty string if it should."""
         if self.metadata.annotations.get("experiment.chaos-mesh.org/pause") == "true":
             return "it is paused"
-        began, duration = self.metadata.creation_timestamp, self.spec.duration
+        began = self.metadata.creation_timestamp
+        duration = self.spec.duration
         if (
             began
             and duration
@@ -378,7 +380,9 @@ def split_host_and_port(external_target: str) -> tuple[str, int]:
 
 def _check_units(experiment: Experiment) -> None:
     """Parses every quantity of the spec once, and raises a CliError that names the first invalid field."""
-    spec, delay, memory = experiment.spec, experiment.spec.delay, experiment.spec.stressors.memory
+    spec = experiment.spec
+    delay = experiment.spec.delay
+    memory = experiment.spec.stressors.memory
     fields: list[tuple[str, str, Callable[[str], float]]] = [
         ("duration", spec.duration or "0", parse_seconds)
     ]

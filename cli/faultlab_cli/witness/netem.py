@@ -47,7 +47,9 @@ def compute_effective_share(chance: float, correlation: float, gap: int = 0) -> 
     if correlation and 0 < chance < 1:
         if correlation == 1:
             return None
-        rng, last, hits = random.Random(0), 0.5, 0
+        rng = random.Random(0)
+        last = 0.5
+        hits = 0
         for _ in range(_DRAWS):
             last = rng.random() * (1 - correlation) + last * correlation
             hits += last < chance

@@ -120,7 +120,8 @@ def _read_experiments(files: Sequence[str], step: str | None) -> list[Experiment
             typer.echo(escape_controls(str(source)), err=True)
             continue
         document = normalize(source.document)
-        kind, name = document.get("kind"), document.get("metadata", {}).get("name")
+        kind = document.get("kind")
+        name = document.get("metadata", {}).get("name")
         if step:
             if (document.get("apiVersion"), kind) == (API_VERSION, "Workflow"):
                 experiments.append(Workflow(document).parse_experiment(step))

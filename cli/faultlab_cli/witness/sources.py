@@ -71,7 +71,8 @@ def _walk(top: Path) -> Iterator[Path | SkippedFile]:
     Hidden and linked folders are skipped too. Raises CliError for an unreadable folder, or more than
     MAX_FILES entries.
     """
-    folders, entry_count = [top], 0
+    folders = [top]
+    entry_count = 0
     while folders:
         folder = folders.pop(0)
         try:
@@ -106,7 +107,8 @@ def _read_unnamed_file(file: Path) -> Iterator[FoundManifest | SkippedFile]:
 
     An invalid file raises CliError only if it is for Chaos Mesh and is not a template.
     """
-    content, source = _read_content(file), str(file)
+    content = _read_content(file)
+    source = str(file)
     has_experiments = any(_GROUP.encode(encoding) in content for encoding in ("utf-8", "utf-16-le"))
     try:
         manifests = list(_parse_manifests(content, source))

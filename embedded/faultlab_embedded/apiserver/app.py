@@ -91,7 +91,8 @@ class _Router:
         Raises NotFound if there is none.
         """
         target = parse_target(self._catalog, group, version, request.match_info["tail"])
-        resource, subresource = target.resource, target.subresource
+        resource = target.resource
+        subresource = target.subresource
         if subresource in (None, "status") and (subresource is None or resource.has_status):
             return await self.objects.handle(request, target)
         if subresource == "scale" and resource.scale is not None:

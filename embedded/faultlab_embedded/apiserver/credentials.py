@@ -54,7 +54,8 @@ class Certificates:
 
 def make_certificates(addresses: Sequence[str], names: Sequence[str] = SERVICE_NAMES) -> Certificates:
     """Creates a CA and a server certificate for the DNS names, the IP addresses and 127.0.0.1."""
-    ca_key, key = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
+    ca_key = ec.generate_private_key(ec.SECP256R1())
+    key = ec.generate_private_key(ec.SECP256R1())
     ca_name = _make_x509_name("faultlab-ca")
     ca = (
         _start_certificate(ca_name, ca_name, ca_key.public_key())

@@ -205,7 +205,8 @@ class ObjectHandlers:
             error = FieldError.forbidden("force", "may not be specified for non-apply patch")
             raise Invalid.of("PatchOptions", "meta.k8s.io", "", [error])
         change = await read_patch(request, target.resource)
-        resource, version = target.resource, target.version
+        resource = target.resource
+        version = target.version
 
         def change_stored(obj: Object) -> Object:
             return to_stored_version(resource, change(to_served_version(resource, version, obj)))
@@ -251,7 +252,8 @@ class ObjectHandlers:
         response_format = negotiate_format(request)
         options = await _read_delete_options(request)
         write = parse_write_options(request)
-        resource, name = _get_storage_key(target), _get_name(target)
+        resource = _get_storage_key(target)
+        name = _get_name(target)
         removal = self._registry.remove(resource, target.namespace, name, options, write)
         obj = to_served_version(target.resource, target.version, removal.obj)
         warning_texts = [ORPHANS_WARNING] if resource == JOBS and options.propagation is None else []

@@ -37,7 +37,8 @@ def parse_target(catalog: Catalog, group: str, version: str, tail: str) -> Targe
     parts = tail.split("/")
     namespace = None
     if parts[0] == "namespaces" and len(parts) > 2 and parts[2] not in ("status", "finalize", ""):
-        namespace, parts = parts[1], parts[2:]
+        namespace = parts[1]
+        parts = parts[2:]
     resource = catalog.get_by_path(group, version, parts[0])
     if namespace is not None and not resource.namespaced:
         raise NotFound.for_unknown_path()

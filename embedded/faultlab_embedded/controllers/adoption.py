@@ -31,9 +31,11 @@ def adopt_and_release(
     `is_own_name` says whether the owner could have created an object of that name. Objects that are being
     deleted are left unchanged.
     """
-    matches, uid = compile_label_selector(owner["spec"].get("selector")), owner["metadata"]["uid"]
+    matches = compile_label_selector(owner["spec"].get("selector"))
+    uid = owner["metadata"]["uid"]
     for child in registry.list(resource, owner["metadata"]["namespace"]):
-        meta, controller = child["metadata"], get_controller_of(child)
+        meta = child["metadata"]
+        controller = get_controller_of(child)
         if "deletionTimestamp" in meta:
             continue
         belongs = matches(meta.get("labels") or {}) and is_own_name(meta["name"])

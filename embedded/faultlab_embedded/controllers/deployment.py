@@ -115,7 +115,8 @@ class DeploymentReconciler:
 
         The Deployment is annotated with the same revision.
         """
-        meta, spec = obj["metadata"], obj["spec"]
+        meta = obj["metadata"]
+        spec = obj["spec"]
         revision = str(1 + max((_get_revision(replica_set) for replica_set in sets), default=0))
         template = {**spec["template"]}
         template_meta = template.get("metadata") or {}
@@ -196,7 +197,8 @@ class DeploymentReconciler:
         removable = old_total + _count_available(new) - (desired - unavailable)
         spare = sum(map(_count_available, (new, *old))) - (desired - unavailable)
         for outdated in sorted(old, key=_get_revision):
-            replicas, healthy = _get_replicas(outdated), _count_available(outdated)
+            replicas = _get_replicas(outdated)
+            healthy = _count_available(outdated)
             unavailable_removed = max(0, min(replicas - healthy, removable))
             available_removed = max(0, min(healthy, spare))
             removable -= unavailable_removed + available_removed
@@ -391,7 +393,8 @@ def _build_size_annotations(obj: Object) -> dict[str, str]:
 
 def _get_initial_replicas(obj: Object, sets: Sequence[Object]) -> int:
     """Returns the initial size of a new ReplicaSet; Recreate waits for the old pods to go."""
-    desired, existing = _get_replicas(obj), sum(map(_get_replicas, sets))
+    desired = _get_replicas(obj)
+    existing = sum(map(_get_replicas, sets))
     if (obj["spec"].get("strategy") or {}).get("type") == "Recreate" and sets:
         return 0
     return max(0, min(desired, desired + _get_max_surge(obj) - existing))

@@ -77,7 +77,8 @@ class EndpointsReconciler:
 
 def _build_address(pod: Object, address: str, service: str) -> dict[str, Any]:
     """Returns a pod's entry in Endpoints, with its hostname if the Service is the pod's subdomain."""
-    meta, spec = pod["metadata"], pod["spec"]
+    meta = pod["metadata"]
+    spec = pod["spec"]
     target = {"kind": "Pod", "name": meta["name"], "namespace": meta["namespace"], "uid": meta["uid"]}
     entry: dict[str, Any] = {"ip": address, "nodeName": spec.get("nodeName", ""), "targetRef": target}
     if spec.get("hostname") and spec.get("subdomain") == service:

@@ -31,7 +31,8 @@ class JobTally:
     @classmethod
     def from_job(cls, job: Object, owned: Iterable[Object]) -> JobTally:
         """Creates a Job's tally, restoring the counts from its status after a restart of the world."""
-        tally, status = cls(job["metadata"]["uid"]), job.get("status") or {}
+        tally = cls(job["metadata"]["uid"])
+        status = job.get("status") or {}
         tally.count(job, owned)
         tally.succeeded = max(tally.succeeded, int(status.get("succeeded") or 0))
         tally.failed = max(tally.failed, int(status.get("failed") or 0))

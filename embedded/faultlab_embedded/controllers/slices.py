@@ -67,7 +67,8 @@ class SliceReconciler:
 
     def _mirror_subset(self, endpoints: Object, subset: Object, slice_name: str) -> None:
         """Creates or updates the slice of one subset, or recreates it if the IP family has changed."""
-        namespace, name = endpoints["metadata"]["namespace"], endpoints["metadata"]["name"]
+        namespace = endpoints["metadata"]["namespace"]
+        name = endpoints["metadata"]["name"]
         entries = _build_slice_endpoints(subset)
         service = self._registry.find("services", namespace, name)
         if service is not None and _publishes_unready(service.decode()):

@@ -52,7 +52,8 @@ class MavenRepository:
 
     def _download(self, jar: Jar, deadline: float) -> bytearray:
         """Downloads a jar before the monotonic time `deadline`. Raises ImageError."""
-        failure, data = f"cannot fetch {jar.name} from {self._url}", bytearray()
+        failure = f"cannot fetch {jar.name} from {self._url}"
+        data = bytearray()
         try:
             request = urllib.request.Request(f"{self._url}/{jar.path}", headers={"User-Agent": "faultlab"})
             if self._login:  # A redirect may lead to another host, which must not get the login.

@@ -42,7 +42,8 @@ def parse_package_request(installer: Sequence[str], env: Mapping[str, str]) -> P
     """
     try:
         request = json.loads(env[REQUEST])
-        requirements, variables = list(map(str, request["requirements"])), {**request["variables"], **env}
+        requirements = list(map(str, request["requirements"]))
+        variables = {**request["variables"], **env}
     except (LookupError, ValueError, TypeError):
         return None
     pip_variables = {name: str(value) for name, value in variables.items() if name.startswith("PIP_")}

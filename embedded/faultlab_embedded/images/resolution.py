@@ -56,13 +56,16 @@ class Resolution(NamedTuple):
 
     def to_image(self) -> Image:
         """Returns the `Image` that runs the build with the program's defaults and the tag's variants."""
-        program, build = self.program, self.build
-        env, files = {"IMAGE_BIN": self.directories[0], **program.env}, dict(program.files)
+        program = self.program
+        build = self.build
+        env = {"IMAGE_BIN": self.directories[0], **program.env}
+        files = dict(program.files)
         for variant in program.variants:
             if any(fnmatchcase(get_tag(self.name), pattern) for pattern in variant.tags):
                 env |= variant.env
                 files |= variant.files
-        version, major = format_version(build.version), format_version(build.version[:1])
+        version = format_version(build.version)
+        major = format_version(build.version[:1])
         scripts = (program.scripts,) if program.scripts else ()
         mounts = dict(program.mounts)
         if program.maven:

@@ -201,7 +201,8 @@ class Resolver:
         A conda-forge version is installed only if it improves the search and, with `only_fitting`, matches
         the tag.
         """
-        name, package = search.program.name, search.program.package
+        name = search.program.name
+        package = search.program.package
         if search.program.maven:
             self._fetch_jars(search, search.program.maven, progress)
         if package is None:
@@ -233,8 +234,10 @@ class Resolver:
         """
         from faultlab_embedded.images import maven  # Needed only on first use.
 
-        name, version = search.program.name, find_nearest(pins.listings, search.requested) or ()
-        label, prefix = f"{name} {format_version(version)}", self.cache.get_prefix(name, version, "maven")
+        name = search.program.name
+        version = find_nearest(pins.listings, search.requested) or ()
+        label = f"{name} {format_version(version)}"
+        prefix = self.cache.get_prefix(name, version, "maven")
 
         def install(staging: Path, _final: Path) -> None:
             url = self.settings.maven_mirror or maven.read_configured_url(
@@ -280,7 +283,8 @@ class Resolver:
 
     def _build(self, search: _Search, compiler: str, progress: Progress) -> None:
         """Compiles the requested version with Go, and adds the build or the failure to the search."""
-        program, version = search.program, format_version(search.requested)
+        program = search.program
+        version = format_version(search.requested)
 
         def install(staging: Path, _final: Path) -> None:
             progress(f"building {program.name} {version} with Go, which can take minutes", 0, 0)
@@ -318,7 +322,8 @@ class Resolver:
 
 def _explain_unavailable(search: _Search) -> str:
     """Explains why the tag's version is unavailable, and how to get it."""
-    program, reasons = search.program, list(dict.fromkeys(search.problems))
+    program = search.program
+    reasons = list(dict.fromkeys(search.problems))
     if not (search.builds or program.package or program.go_modules or program.maven):
         missing = f"{program.command[0]} is not an executable in `installedIn` or on the PATH"
         probe = " ".join(program.version_command or (program.command[0], "--version"))

@@ -15,7 +15,9 @@ def format_duration(seconds: float) -> str:
         return "0s"
     if total < 120:
         return f"{total}s"
-    minutes, hours, days = total // 60, total // 3600, total // 86400
+    minutes = total // 60
+    hours = total // 3600
+    days = total // 86400
     if minutes < 10:
         return f"{minutes}m{rest}s" if (rest := total % 60) else f"{minutes}m"
     if minutes < 180:

@@ -209,7 +209,8 @@ def _format_event_object(obj: Object) -> str:
 
 def _format_completions(obj: Object) -> str:
     """Returns a Job's succeeded and required pods, such as "2/3", or "0/1 of 4" for a work queue."""
-    spec, status = obj["spec"], obj.get("status", {})
+    spec = obj["spec"]
+    status = obj.get("status", {})
     if spec.get("completions") is not None:
         return f"{status.get('succeeded', 0)}/{spec['completions']}"
     parallelism = spec.get("parallelism", 0)
@@ -257,7 +258,8 @@ def _format_access_modes(obj: Object) -> str:
 
 def _make_ready_cell(desired_path: str, ready_path: str) -> CellFunction:
     """Returns a function that formats an object's counts at the two paths as "ready/desired"."""
-    get_desired, get_ready = _make_int_cell(desired_path), _make_int_cell(ready_path)
+    get_desired = _make_int_cell(desired_path)
+    get_ready = _make_int_cell(ready_path)
     return lambda obj: f"{get_ready(obj)}/{get_desired(obj)}"
 
 

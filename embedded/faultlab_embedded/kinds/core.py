@@ -97,7 +97,8 @@ class ServiceStrategy(BuiltinStrategy):
             return
         address = previous or (self.allocate(obj) if self.allocate else None)
         if address is not None:
-            spec["clusterIP"], spec["clusterIPs"] = address, [address]
+            spec["clusterIP"] = address
+            spec["clusterIPs"] = [address]
         if address not in (None, "None"):
             spec["ipFamilies"] = ["IPv6" if ":" in spec["clusterIP"] else "IPv4"]
 
@@ -140,7 +141,8 @@ class ServiceStrategy(BuiltinStrategy):
 class ConfigMapStrategy(BuiltinStrategy):
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         """Returns errors for invalid or duplicate keys, too much data, and changes to immutable data."""
-        data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
+        data = obj.get("data") or {}
+        binary = obj.get("binaryData") or {}
         errors = check_config_keys("data", data) + check_config_keys("binaryData", binary)
         for key in data.keys() & binary.keys():
             errors.append(FieldError.invalid(f"data[{key}]", key, "duplicate of key present in binaryData"))

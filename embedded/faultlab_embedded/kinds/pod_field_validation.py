@@ -154,8 +154,10 @@ def check_tolerations(tolerations: list[Object], path: str) -> list[FieldError]:
     """
     errors: list[FieldError] = []
     for index, toleration in enumerate(tolerations):
-        where, effect = f"{path}[{index}]", toleration.get("effect", "")
-        operator, value = toleration.get("operator") or "Equal", toleration.get("value")
+        where = f"{path}[{index}]"
+        effect = toleration.get("effect", "")
+        operator = toleration.get("operator") or "Equal"
+        value = toleration.get("value")
         if toleration.get("key"):
             errors += names.check_qualified_name(f"{where}.key", toleration["key"])
         elif operator != "Exists":

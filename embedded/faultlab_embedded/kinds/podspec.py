@@ -123,7 +123,8 @@ def resolve_service_port(port: Mapping[str, Any], pod: Mapping[str, Any]) -> dic
 
     Returns None if the pod has no port of that name.
     """
-    target, protocol = port.get("targetPort") or port["port"], port.get("protocol", "TCP")
+    target = port.get("targetPort") or port["port"]
+    protocol = port.get("protocol", "TCP")
     if isinstance(target, str):
         container_ports: list[Object] = []
         for container in list_long_running_containers(pod["spec"]):

@@ -88,7 +88,8 @@ class _WorkloadStrategy(BuiltinStrategy):
 
 class StatefulSetStrategy(_WorkloadStrategy):
     has_immutable_selector = False
-    selector_error_kind, deadline_error_kind = "statefulset", "StatefulSet"
+    selector_error_kind = "statefulset"
+    deadline_error_kind = "StatefulSet"
     initial_status: ClassVar[Object] = {"replicas": 0, "availableReplicas": 0}
 
     def default_spec(self, spec: Object) -> None:
@@ -161,7 +162,8 @@ def _get_immutable_set_fields(stateful_set: Object) -> Object:
 
 def _check_set_strategy(strategy: Object) -> list[FieldError]:
     """Returns the errors in a StatefulSet's `updateStrategy`."""
-    kind, rolling = strategy["type"], strategy.get("rollingUpdate")
+    kind = strategy["type"]
+    rolling = strategy.get("rollingUpdate")
     where = "spec.updateStrategy"
     go_value = rolling and {
         "Partition": rolling.get("partition"),
@@ -195,7 +197,8 @@ def _check_set_status(status: Object) -> list[FieldError]:
 
 
 class DeploymentStrategy(_WorkloadStrategy):
-    selector_error_kind, deadline_error_kind = "deployment", "ReplicaSet"
+    selector_error_kind = "deployment"
+    deadline_error_kind = "ReplicaSet"
 
     def default_spec(self, spec: Object) -> None:
         """Fills in a Deployment's replicas, history limit, progress deadline and rollout strategy."""
@@ -210,7 +213,8 @@ class DeploymentStrategy(_WorkloadStrategy):
 
     def check_spec(self, spec: Object) -> list[FieldError]:
         """Returns the errors in a Deployment's strategy and progress deadline."""
-        strategy, rolling = spec["strategy"], spec["strategy"].get("rollingUpdate")
+        strategy = spec["strategy"]
+        rolling = spec["strategy"].get("rollingUpdate")
         kinds = ("Recreate", "RollingUpdate")
         if strategy["type"] not in kinds:
             go_value = {"Type": strategy["type"], "RollingUpdate": rolling}
@@ -231,7 +235,8 @@ class DeploymentStrategy(_WorkloadStrategy):
 def _check_rolling(rolling: Object) -> list[FieldError]:
     """Returns the errors in a Deployment's maxSurge and maxUnavailable, which may not both be 0."""
     where = "spec.strategy.rollingUpdate"
-    surge, unavailable = rolling["maxSurge"], rolling["maxUnavailable"]
+    surge = rolling["maxSurge"]
+    unavailable = rolling["maxUnavailable"]
     errors = check_int_or_percent(f"{where}.maxUnavailable", unavailable)
     errors += check_int_or_percent(f"{where}.maxSurge", surge, maximum=None)
     if not errors and all(value in (0, "0%") for value in (surge, unavailable)):
@@ -241,7 +246,8 @@ def _check_rolling(rolling: Object) -> list[FieldError]:
 
 
 class ReplicaSetStrategy(_WorkloadStrategy):
-    selector_error_kind, deadline_error_kind = "deployment", "ReplicaSet"
+    selector_error_kind = "deployment"
+    deadline_error_kind = "ReplicaSet"
     initial_status: ClassVar[Object] = {"replicas": 0}
 
     def default_spec(self, spec: Object) -> None:
@@ -250,7 +256,8 @@ class ReplicaSetStrategy(_WorkloadStrategy):
 
 
 class DaemonSetStrategy(_WorkloadStrategy):
-    selector_error_kind, deadline_error_kind = "daemonset", "DaemonSet"
+    selector_error_kind = "daemonset"
+    deadline_error_kind = "DaemonSet"
     selector_required = False
     initial_status: ClassVar[Object] = {
         "currentNumberScheduled": 0,
@@ -284,7 +291,8 @@ class DaemonSetStrategy(_WorkloadStrategy):
 
     def check_spec(self, spec: Object) -> list[FieldError]:
         """Returns an error for an unknown update strategy, or if maxUnavailable and maxSurge are 0."""
-        strategy, kinds = spec["updateStrategy"], ("RollingUpdate", "OnDelete")
+        strategy = spec["updateStrategy"]
+        kinds = ("RollingUpdate", "OnDelete")
         if strategy["type"] not in kinds:
             go_value = {"Type": strategy["type"], "RollingUpdate": strategy.get("rollingUpdate")}
             return [FieldError.not_supported("spec.updateStrategy", go_value, kinds)]
@@ -319,7 +327,8 @@ class JobStrategy(BuiltinStrategy):
     def prepare_create(self, obj: Object) -> None:
         """Empties a new Job's status and, without `manualSelector`, generates its selector and labels."""
         obj["status"] = {}
-        spec, meta = obj["spec"], obj["metadata"]
+        spec = obj["spec"]
+        meta = obj["metadata"]
         if spec["manualSelector"]:
             return
         labels = spec["template"]["metadata"].setdefault("labels", {})

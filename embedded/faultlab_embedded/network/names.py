@@ -41,7 +41,8 @@ def build_service_lines(
     for service_endpoints in sorted(
         endpoints, key=lambda obj: (obj["metadata"]["namespace"], obj["metadata"]["name"])
     ):
-        service, namespace = service_endpoints["metadata"]["name"], service_endpoints["metadata"]["namespace"]
+        service = service_endpoints["metadata"]["name"]
+        namespace = service_endpoints["metadata"]["namespace"]
         for subset in service_endpoints.get("subsets") or ():
             for address in subset.get("addresses") or ():
                 hostname = address.get("hostname")

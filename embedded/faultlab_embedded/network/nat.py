@@ -32,11 +32,17 @@ from faultlab_embedded.network.services import Backend, Forward
 
 Expression = tuple[str, dict[str, Any]]
 
-_TABLE, _CHAIN = "services", "output"
+_TABLE = "services"
+_CHAIN = "output"
 _BATCH_BEGIN, _BATCH_END = 0x10, 0x11
-_OUTPUT, _DESTINATION_NAT_PRIORITY = 3, -100
-_NETWORK_HEADER, _TRANSPORT_HEADER = 1, 2
-_META_L4PROTO, _EQUAL, _INCREMENTAL, _DNAT = 16, 0, 0, 1
+_OUTPUT = 3
+_DESTINATION_NAT_PRIORITY = -100
+_NETWORK_HEADER = 1
+_TRANSPORT_HEADER = 2
+_META_L4PROTO = 16
+_EQUAL = 0
+_INCREMENTAL = 0
+_DNAT = 1
 _PROTOCOLS: Final = {"TCP": 6, "UDP": 17, "SCTP": 132}
 _CLOSED_PORT: Final = 1
 """A Service without ready pods leads to this port of the node, which refuses the connection."""

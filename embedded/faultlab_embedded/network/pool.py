@@ -31,7 +31,8 @@ class AddressPool:
             raise PoolExhausted(f"all {self._size} pod addresses are in use; delete pods and try again")
         while self._next in self._taken:
             self._next = (self._next + 1) % self._size
-        number, self._next = self._next, (self._next + 1) % self._size
+        number = self._next
+        self._next = (self._next + 1) % self._size
         self._taken.add(number)
         return str(ipaddress.ip_address(self._base + number))
 

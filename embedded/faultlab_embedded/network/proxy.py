@@ -52,8 +52,10 @@ class ServiceProxy:
         publish: Callable[[Mapping[Key, str]], None],
         warn: Callable[[Object, str, str], None],
     ) -> None:
-        self._node_address, self._subnet = bridge.node_address, bridge.subnet
-        self._publish, self._warn = publish, warn
+        self._node_address = bridge.node_address
+        self._subnet = bridge.subnet
+        self._publish = publish
+        self._warn = warn
         self._objects: dict[str, dict[Key, Object]] = {"services": {}, "endpoints": {}}
         self._draining: dict[str, Object] = {}
         """The pods that are being deleted but are still Ready, by uid."""
@@ -128,7 +130,8 @@ class ServiceProxy:
 
     def _compute_forwards(self, addresses: Mapping[Key, str], client: str) -> tuple[Forward, ...]:
         """Returns the forwarding rules of all Services that have an address, for one client's address."""
-        services, endpoints = self._objects["services"], self._objects["endpoints"]
+        services = self._objects["services"]
+        endpoints = self._objects["endpoints"]
         draining = self._draining.values()
         forwards: list[Forward] = []
         for key in sorted(addresses.keys() & services.keys()):

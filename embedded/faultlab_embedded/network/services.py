@@ -40,7 +40,8 @@ def get_key(obj: Object) -> Key:
 
 def pick_free_address(subnet: str, key: Key, taken: Collection[str]) -> str | None:
     """Picks a free address for a Service, or None if all are taken. A recreated Service gets the same one."""
-    first, start = ip_network(subnet)[_RANGE_OFFSET], _hash_strings(*key)
+    first = ip_network(subnet)[_RANGE_OFFSET]
+    start = _hash_strings(*key)
     candidates = (str(first + (start + step) % _RANGE_SIZE) for step in range(_RANGE_SIZE))
     return next((candidate for candidate in candidates if candidate not in taken), None)
 
@@ -97,7 +98,8 @@ def _iter_draining_backends(
     """Yields a backend for each draining pod that the Service selects, in the address's IP family."""
     selector = service["spec"].get("selector")
     for pod in draining if selector else ():
-        labels, pod_address = pod["metadata"].get("labels") or {}, pod["status"].get("podIP", "")
+        labels = pod["metadata"].get("labels") or {}
+        pod_address = pod["status"].get("podIP", "")
         is_selected = get_key(pod)[0] == get_key(service)[0] and selector.items() <= labels.items()
         if (
             is_selected

@@ -138,7 +138,8 @@ class ContainerRunner:
         }
         self.state.restarts = int(previous.get("restartCount") or 0)
         if not rerun and not self._should_restart(int(terminated.get("exitCode") or 0)):
-            self.state.state, self.state.final = {"terminated": terminated}, True
+            self.state.state = {"terminated": terminated}
+            self.state.final = True
             self.state.container_id = str(previous["containerID"]).removeprefix("embedded://")
             return
         self.state.last = {"terminated": terminated}
@@ -166,7 +167,8 @@ class ContainerRunner:
         """
         if container.get("image") == self._container.get("image") or self._stopping.is_set():
             return
-        self._container, self._image_changed = container, True
+        self._container = container
+        self._image_changed = True
         if not self.state.container_id:
             self.state.image = container.get("image", "")
         self._woken.set()
@@ -189,7 +191,10 @@ class ContainerRunner:
         attempt = 0
         while not self._stopping.is_set():
             if self._image_changed:
-                self._image, self._image_changed, self._backoff, attempt = None, False, BackOff(), 0
+                self._image = None
+                self._image_changed = False
+                self._backoff = BackOff()
+                attempt = 0
             try:
                 self._image = self._image or await self._pull(cleanup)
                 if self._image and self._image.contents:
@@ -234,7 +239,8 @@ class ContainerRunner:
         Opens a new log, and records the Events and the termination, or the failure to start.
         """
         container_id = self._container_id = secrets.token_hex(32)
-        self._env, self._user = launch.env, launch.user or (0, 0)
+        self._env = launch.env
+        self._user = launch.user or (0, 0)
         self.log = self._open_log()
         self._broadcaster = OutputBroadcaster(self.log)
         self._record_event("Created", f"Created container: {self.state.name}")
@@ -365,7 +371,8 @@ class ContainerRunner:
         signal. Schedules SIGKILL for the end of that period, and returns without waiting for the exit. Does
         nothing if no process is running.
         """
-        process, loop = self._process, asyncio.get_running_loop()
+        process = self._process
+        loop = asyncio.get_running_loop()
         if process is None or process.exited.done():
             return
         self._record_event("Killing", message)
@@ -449,8 +456,10 @@ class ContainerRunner:
         """Sets the first state of a new run. The previous run's termination becomes the last state."""
         if "terminated" in self.state.state:
             self.state.last = self.state.state
-        self.state.state, self.state.restarts = state, self._run_number
-        self.state.image, self.state.user = self._container.get("image", ""), self._user
+        self.state.state = state
+        self.state.restarts = self._run_number
+        self.state.image = self._container.get("image", "")
+        self.state.user = self._user
         # Not earlier: a fault that found the id in the pod's status would hit the shim, not the program.
         self.state.container_id = self._container_id
         self._pod_context.schedule_status_update()
@@ -495,7 +504,8 @@ class ContainerRunner:
         """Attaches to the container's main process. Raises StartFailed if it is not running."""
         if self._process is None or self._broadcaster is None or self._process.exited.done():
             raise StartFailed("the container is not running")
-        terminal, once = bool(self._container.get("tty")), bool(self._container.get("stdinOnce"))
+        terminal = bool(self._container.get("tty"))
+        once = bool(self._container.get("stdinOnce"))
         return Attachment(self._process, self._broadcaster, terminal=terminal, once=once)
 
     def _get_pid(self) -> int:

@@ -38,7 +38,9 @@ def expand(text: str, values: Mapping[str, str]) -> str:
 
 def resolve_field_ref(pod: Object, path: str) -> str:
     """Returns the value of a downward API field. Raises ConfigError for an unknown field."""
-    meta, spec, status = pod["metadata"], pod.get("spec", {}), pod.get("status", {})
+    meta = pod["metadata"]
+    spec = pod.get("spec", {})
+    status = pod.get("status", {})
     subscript = re.fullmatch(r"metadata\.(labels|annotations)\['([^']+)'\]", path)
     if subscript:
         return str((meta.get(subscript.group(1)) or {}).get(subscript.group(2), ""))
@@ -83,11 +85,14 @@ def resolve_resource_ref(pod: Object, container: Object, reference: Object) -> s
 
 def build_service_links(name: str, address: str, ports: Sequence[Object]) -> dict[str, str]:
     """Returns a Service's variables: `NAME_SERVICE_HOST` and so on, and the Docker-style links."""
-    prefix, host = _to_variable_name(name), f"[{address}]" if ":" in address else address
+    prefix = _to_variable_name(name)
+    host = f"[{address}]" if ":" in address else address
     links = {f"{prefix}_SERVICE_HOST": address}
     for port in ports:
-        number, protocol = str(port["port"]), port["protocol"].lower()
-        url, link = f"{protocol}://{host}:{number}", f"{prefix}_PORT_{number}_{protocol.upper()}"
+        number = str(port["port"])
+        protocol = port["protocol"].lower()
+        url = f"{protocol}://{host}:{number}"
+        link = f"{prefix}_PORT_{number}_{protocol.upper()}"
         links.setdefault(f"{prefix}_SERVICE_PORT", number)
         links.setdefault(f"{prefix}_PORT", url)
         if port.get("name"):

@@ -42,7 +42,8 @@ class HostsFileWriter:
 
     def add(self, pod: Object, path: Path, address: str) -> None:
         """Writes a pod's hosts file now, and keeps it up to date from then on."""
-        meta, spec = pod["metadata"], pod["spec"]
+        meta = pod["metadata"]
+        spec = pod["spec"]
         hostname = spec.get("hostname") or meta["name"]
         own_names: tuple[str, ...] = ()
         if subdomain := spec.get("subdomain"):

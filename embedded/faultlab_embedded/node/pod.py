@@ -38,7 +38,9 @@ class PodWorker:
         self._context = context
         self._pod: dict[str, Any] = dict(pod)
         meta = pod["metadata"]
-        self.namespace, self.name, self.uid = meta["namespace"], meta["name"], meta["uid"]
+        self.namespace = meta["namespace"]
+        self.name = meta["name"]
+        self.uid = meta["uid"]
         self._volumes = PodVolumes(
             context.home,
             context.run / "memory",
@@ -330,7 +332,8 @@ class PodWorker:
             if self._sandbox is None:
                 return
             await self._context.proxy.add(self._sandbox)
-            self._pod_ip, self._more_ips = self._sandbox.address, self._sandbox.addresses[1:]
+            self._pod_ip = self._sandbox.address
+            self._more_ips = self._sandbox.addresses[1:]
         hosts = self._volumes.write_file("hosts", "")
         self._context.hosts.add(self._pod, hosts, self._pod_ip)
         files = {
@@ -369,7 +372,8 @@ class PodWorker:
         if self._deadline:
             self._deadline.cancel()
         self._context.hosts.remove(self.uid)
-        sandbox, self._sandbox = self._sandbox, None
+        sandbox = self._sandbox
+        self._sandbox = None
         if sandbox is not None:
             try:
                 await self._context.proxy.remove(sandbox)

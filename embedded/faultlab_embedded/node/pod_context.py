@@ -62,7 +62,8 @@ def prepare_launch(
 
     Raises ConfigError, ValueError or OSError.
     """
-    pod, name = pod_context.pod, container["name"]
+    pod = pod_context.pod
+    name = container["name"]
     env = build_container_environment(
         pod, container, _build_base_env(context, pod, image), pod_context.lookup
     )
@@ -71,7 +72,8 @@ def prepare_launch(
         [expand(word, env) for word in container.get("args") or ()],
     )
     security = container.get("securityContext") or {}
-    user, mounts = resolve_user(pod, container, image), pod_context.build_binds(container, env)
+    user = resolve_user(pod, container, image)
+    mounts = pod_context.build_binds(container, env)
     read_only = bool(security.get("readOnlyRootFilesystem"))
     if target := container.get("terminationMessagePath"):
         message = pod_context.termination_log(name)

@@ -68,7 +68,8 @@ class _Inbox:
         """Ends the inbox and discards its data, because nothing reads it any more."""
         async with self._changed:
             self._chunks.clear()
-            self._size, self._ended = 0, True
+            self._size = 0
+            self._ended = True
             self._changed.notify_all()
 
     async def get(self) -> bytes:
@@ -219,7 +220,8 @@ class SpdyForwarder:
         Resets a stream that is invalid or would exceed MAX_CONNECTIONS.
         """
         headers = frame.headers
-        kind, port = headers.get("streamtype", ""), headers.get("port", "")
+        kind = headers.get("streamtype", "")
+        port = headers.get("port", "")
         # Clients that predate request ids open a connection's two streams one after the other.
         request_id = headers.get("requestid") or str(frame.stream - (2 if kind == "data" else 0))
         pair = self._pairs.get(request_id)
@@ -247,7 +249,8 @@ class _ChannelPair:
 
     def __init__(self, socket: web.WebSocketResponse, number: int) -> None:
         self._socket = socket
-        self._data, self._error = bytes((2 * number,)), bytes((2 * number + 1,))
+        self._data = bytes((2 * number,))
+        self._error = bytes((2 * number + 1,))
 
     async def begin(self, port: int) -> None:
         """Sends the port number, as two bytes, as the first message of both channels."""

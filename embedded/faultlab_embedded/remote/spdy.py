@@ -18,7 +18,11 @@ CANCEL = 5
 """A reset's reason: the stream is not needed any more."""
 
 _VERSION = 3
-_SYN_STREAM, _SYN_REPLY, _RST_STREAM, _PING, _GOAWAY = 1, 2, 3, 6, 7
+_SYN_STREAM = 1
+_SYN_REPLY = 2
+_RST_STREAM = 3
+_PING = 6
+_GOAWAY = 7
 _FLAG_FIN = 0x01
 _WORDS = (
     "options|head|post|put|delete|trace|accept|accept-charset|accept-encoding|accept-language|accept-ranges|"

@@ -34,7 +34,8 @@ def check_rules(schema: Schema, path: str) -> Iterable[FieldError]:
 
 def _check(rule: dict[str, Any], schema: Schema, where: str) -> Iterable[FieldError]:
     """Yields the errors in the definition of one CEL validation rule."""
-    text, message = rule.get("rule") or "", rule.get("message") or ""
+    text = rule.get("rule") or ""
+    message = rule.get("message") or ""
     if not text.strip():
         yield FieldError.required(f"{where}.rule", "rule is not specified")
     if "\n" in message.strip():

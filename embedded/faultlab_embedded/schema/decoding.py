@@ -66,7 +66,8 @@ def _check_array(value: list[Any], schema: Schema, struct: str, path: str) -> st
 
 def _check_scalar(value: Any, schema: Schema, struct: str, path: str) -> str | None:
     """Returns Go's error message if the value does not fit the scalar type or range, or else None."""
-    kind, actual = schema["type"], get_json_type(value)
+    kind = schema["type"]
+    actual = get_json_type(value)
     if (kind, actual) == ("string", "string"):
         return _check_string(value, schema)
     if (kind, actual) in (("boolean", "bool"), ("number", "number")):
@@ -81,7 +82,8 @@ def _check_scalar(value: Any, schema: Schema, struct: str, path: str) -> str | N
 
 def _check_object(value: dict[str, Any], schema: Schema, struct: str, path: str) -> str | None:
     """Returns the message for the first known field that has the wrong type, or None."""
-    properties, additional = schema.get("properties"), schema.get("additionalProperties")
+    properties = schema.get("properties")
+    additional = schema.get("additionalProperties")
     inner_struct = str(schema.get(GO_TYPE, struct)).rpartition(".")[2]
     for key, inner in value.items():
         if properties is not None and key in properties:
@@ -169,7 +171,8 @@ def canonicalize(value: dict[str, Any], schema: Schema) -> None:
 
     Nulls, empty lists and empty maps are omitted, and quantities and times get their canonical spelling.
     """
-    properties, additional = schema.get("properties") or {}, schema.get("additionalProperties")
+    properties = schema.get("properties") or {}
+    additional = schema.get("additionalProperties")
     required = schema.get("required") or ()
     for key in list(value):
         child = properties.get(key, additional)

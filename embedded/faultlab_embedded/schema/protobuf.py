@@ -45,7 +45,8 @@ def decode(raw: bytes) -> Object:
     try:
         envelope = dict(_iter_fields(raw[len(MAGIC) :]))
         type_meta = {number: value.decode() for number, value in _iter_fields(envelope[1])}
-        version, kind = type_meta.get(1, ""), type_meta.get(2, "")
+        version = type_meta.get(1, "")
+        kind = type_meta.get(2, "")
         message = _load_table()[_KINDS].get(f"{version} {kind}")
         if message is None and kind == "DeleteOptions":
             message = "meta/v1.DeleteOptions"
@@ -64,7 +65,8 @@ def _iter_fields(data: bytes) -> Iterator[tuple[int, Any]]:
     offset = 0
     while offset < len(data):
         tag, offset = _read_varint(data, offset)
-        number, wire = tag >> 3, tag & 7
+        number = tag >> 3
+        wire = tag & 7
         if wire == 0:
             value, offset = _read_varint(data, offset)
             yield number, value - (1 << 64) if value >> 63 else value

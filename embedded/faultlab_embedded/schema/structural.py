@@ -55,7 +55,8 @@ def prune_embedded(value: Any, schema: Schema, metadata: Schema, *, path: str = 
         items = schema.get("items")
         children = [(f"{path}[{index}]", element, items) for index, element in enumerate(value)]
     elif isinstance(value, dict):
-        properties, additional = schema.get("properties") or {}, schema.get("additionalProperties")
+        properties = schema.get("properties") or {}
+        additional = schema.get("additionalProperties")
         children = [
             (f"{path}.{key}" if path else key, field_value, properties.get(key, additional))
             for key, field_value in value.items()

@@ -64,7 +64,8 @@ class CustomStrategy(Strategy):
         meta = obj["metadata"]
         problem = find_type_error(meta, get_object_meta_schema(), "ObjectMeta")
         if problem is not None:
-            kind, version = obj["kind"], obj["apiVersion"].rpartition("/")[2]
+            kind = obj["kind"]
+            version = obj["apiVersion"].rpartition("/")[2]
             raise Undecodable(kind, version, kind, problem)
         unknown = prune(meta, get_object_meta_schema(), path="metadata")
         canonicalize(meta, get_object_meta_schema())

@@ -118,7 +118,8 @@ def get_grace_seconds(resource: str, obj: Object, requested: int | None) -> int:
 
     Only unfinished pods on a node get one, and all else gets 0. A negative period counts as 1 s.
     """
-    spec, status = obj.get("spec") or {}, obj.get("status") or {}
+    spec = obj.get("spec") or {}
+    status = obj.get("status") or {}
     if resource != "pods" or not spec.get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):
         return 0
     grace = int(

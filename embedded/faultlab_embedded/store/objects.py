@@ -50,7 +50,8 @@ def ensure_metadata(obj: Object) -> Object:
     """Returns an object's metadata, adding it if missing. Raises BadRequest if it is not an object."""
     meta = obj.setdefault("metadata", {})
     if not isinstance(meta, dict):
-        kind, version = str(obj.get("kind", "")), str(obj.get("apiVersion", "")).rpartition("/")[2]
+        kind = str(obj.get("kind", ""))
+        version = str(obj.get("apiVersion", "")).rpartition("/")[2]
         why = format_type_mismatch(get_json_type(meta), "v1.ObjectMeta", kind, "metadata")
         raise Undecodable(kind, version, kind, why)
     return meta
@@ -76,7 +77,8 @@ def complete_identity(kind: Resource, obj: Object) -> Object:
 
 def check_type(kind: Resource, obj: Object, expected: Sequence[str]) -> None:
     """Raises kube-apiserver's error if the apiVersion is not one of `expected`, or the kind is wrong."""
-    sent_version, sent_kind = str(obj["apiVersion"]), str(obj["kind"])
+    sent_version = str(obj["apiVersion"])
+    sent_kind = str(obj["kind"])
     version = sent_version.rpartition("/")[2]
     if sent_version in expected and sent_kind == kind.kind:
         return
@@ -138,7 +140,8 @@ def check_identity(
     A status patch of a custom resource ignores all metadata but the version. Kubernetes restores the rest
     before validating, so a different uid is accepted and has no effect.
     """
-    version, uid = meta.get("resourceVersion"), meta.get("uid")
+    version = meta.get("resourceVersion")
+    uid = meta.get("uid")
     if version not in (None, "", "0", str(old.version)):
         if not str(version).isdigit():
             raise Unclassified(f"strconv.ParseUint: parsing {json.dumps(version)}: invalid syntax")
@@ -220,7 +223,8 @@ def restrict_to_subresource(
         }
         source: Object = obj
     elif subresource is None and has_status:
-        result, source = obj, before
+        result = obj
+        source = before
     else:
         return obj
     result.pop("status", None)

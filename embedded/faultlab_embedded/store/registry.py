@@ -300,7 +300,8 @@ class Registry:
         kind = self.catalog.get(resource)
         old = self.get_record(resource, namespace, name)
         deletion.check_preconditions(kind, old, options)
-        before, obj = old.decode(), old.decode()
+        before = old.decode()
+        obj = old.decode()
         kind.strategy().check_delete(obj)
         content = self._list_contents(kind, obj)
         gone = deletion.mark_for_deletion(resource, obj, options, has_content=bool(content))
@@ -353,7 +354,8 @@ class Registry:
         everything = Selection.parse(None, None, None)
         seen: dict[str, Record] = {}
         while True:
-            before, seen = seen, {record.uid: record for record in self._list_existing(resource, everything)}
+            before = seen
+            seen = {record.uid: record for record in self._list_existing(resource, everything)}
             watcher = self.follow(resource, self._version, everything)
             try:
                 for record in before.values():
@@ -443,7 +445,8 @@ class Registry:
         managedFields are already up to date.
         """
         before = old.decode()
-        meta, old_meta = obj["metadata"], before["metadata"]
+        meta = obj["metadata"]
+        old_meta = before["metadata"]
         check_identity(kind, meta, old, subresource, patching=patching)
         strategy = kind.strategy(obj["apiVersion"].rpartition("/")[2])
         decode_object(

@@ -179,7 +179,8 @@ class _World:
     ) -> Kubelet:
         """Returns the kubelet, assembled with its image puller, launcher, Service proxy and storage."""
         image_client = ImageClient(self._config["images_fd"]) if "images_fd" in self._config else None
-        recorder, hosts = EventRecorder(registry, "kubelet", NODE_NAME), HostsFileWriter(bridge.node_address)
+        recorder = EventRecorder(registry, "kubelet", NODE_NAME)
+        hosts = HostsFileWriter(bridge.node_address)
         context = NodeContext(
             registry=registry,
             home=self._home.path,

@@ -16,7 +16,9 @@ from typing import Any, Protocol
 import aiohttp
 from aiohttp import web
 
-V5, V4, V1 = "v5.channel.k8s.io", "v4.channel.k8s.io", "channel.k8s.io"
+V5 = "v5.channel.k8s.io"
+V4 = "v4.channel.k8s.io"
+V1 = "channel.k8s.io"
 CLOSE = 255
 
 

@@ -193,7 +193,8 @@ async def _run_session(
         async def receive() -> None:
             async for message in socket:
                 if message.type is aiohttp.WSMsgType.BINARY and message.data:
-                    channel, data = message.data[0], message.data[1:]
+                    channel = message.data[0]
+                    data = message.data[1:]
                     if channel == Channel.ERROR:
                         status_bytes.extend(data)
                     elif data:
@@ -330,7 +331,8 @@ async def _forward_connection(
         async for message in socket:
             if message.type is not aiohttp.WSMsgType.BINARY or not message.data:
                 continue
-            channel, data = message.data[0], message.data[1:]
+            channel = message.data[0]
+            data = message.data[1:]
             if channel not in started_channels:
                 started_channels.add(channel)
                 data = data[2:]  # the port's number comes first

@@ -93,7 +93,8 @@ def group_members(name: str, roles: Mapping[str, int | Role]) -> tuple[str, ...]
 
 def group_addresses(group: Group, plan: Plan) -> tuple[GroupMember, ...]:
     """Returns every member with the address at which other pods reach it."""
-    name, namespace = group.metadata.name, group.metadata.namespace
+    name = group.metadata.name
+    namespace = group.metadata.namespace
     return tuple(
         GroupMember(
             member,
@@ -130,8 +131,10 @@ def build_group_children(
 
     The Secret with the members' key is not included.
     """
-    kind, metadata = group.kind_name, group.metadata
-    labels, selector = build_group_labels(group, plan), build_group_selector(group, plan)
+    kind = group.kind_name
+    metadata = group.metadata
+    labels = build_group_labels(group, plan)
+    selector = build_group_selector(group, plan)
     rules = {f"{metadata.name}-{member}": rule for member, rule in plan.member_rules.items()}
     config = GroupConfig(
         cluster=metadata.name,
@@ -142,7 +145,8 @@ def build_group_children(
         member_rules=rules or msgspec.UNSET,
         logical_clocks=group.spec.logical_clocks or msgspec.UNSET,
     )
-    max_unavailable, budget_selector = 1, selector
+    max_unavailable = 1
+    budget_selector = selector
     if plan.needs is not None:
         max_unavailable = max(0, (plan.role(plan.needs).count - 1) // 2)
         budget_selector = build_selector_labels(plan.program, plan.needs, metadata.name)
@@ -174,7 +178,8 @@ def _build_role(
     group: Group, plan: Plan, role: str, default_image: str, pulls: PullPolicies, config_hash: str
 ) -> Object:
     """Returns the manifest of the StatefulSet that runs all members with this role, each with a volume."""
-    name, labels = group.metadata.name, build_group_labels(group, plan, role)
+    name = group.metadata.name
+    labels = build_group_labels(group, plan, role)
     selector = build_selector_labels(plan.program, role, name)
     image = group.spec.image or default_image
     pods = plan.role(role)

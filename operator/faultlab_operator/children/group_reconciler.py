@@ -56,7 +56,8 @@ class GroupReconciler(BaseReconciler[Group]):
 
         Returns the requeue delay.
         """
-        plan, settings = self._plan(group), self._services.settings
+        plan = self._plan(group)
+        settings = self._services.settings
         children = build_group_children(group, plan, settings.image, settings.pull_policies)
         with block_on_refusal():
             await self._children.apply(key, group.metadata.uid, children)
@@ -97,7 +98,8 @@ class GroupReconciler(BaseReconciler[Group]):
 
         `blocker` replaces the computed Ready condition, if something blocks the system.
         """
-        plan, generation = self._plan(group), group.metadata.generation
+        plan = self._plan(group)
+        generation = group.metadata.generation
         members = [
             self._build_member_entry(group, plan, name, role, views.get(name))
             for name, role in map_members_to_roles(key.name, plan.roles).items()
@@ -130,7 +132,8 @@ class GroupReconciler(BaseReconciler[Group]):
 
         A server has no admin port, so its pod's readiness counts.
         """
-        pods, member = plan.role(role), _convert_view_to_member(view, name)
+        pods = plan.role(role)
+        member = _convert_view_to_member(view, name)
         if pods.server is None:
             return member
         pod = get_own_pod(self._services.cache, group.metadata.namespace, name, group.metadata.uid)

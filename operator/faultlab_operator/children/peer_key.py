@@ -57,7 +57,8 @@ class PeerKeys:
         if known and known.uid == owner.uid and now - known.read_at < REREAD_S and pod_uids <= known.pod_uids:
             return known.created_at
         metadata = build_peer_secret_metadata(key.kind, owner, labels)
-        namespace, name = metadata["namespace"], metadata["name"]
+        namespace = metadata["namespace"]
+        name = metadata["name"]
         try:
             secret = await self._kube.get("Secret", namespace, name)
         except NotFound:

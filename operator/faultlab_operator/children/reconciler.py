@@ -149,7 +149,8 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         self, key: Key, resource: ResourceT, prerequisites: Prerequisites
     ) -> None:
         """Raises Blocked if a new system's members would start with the data of an earlier one."""
-        cache, selector = self._services.cache, prerequisites.volume_selector
+        cache = self._services.cache
+        selector = prerequisites.volume_selector
         if selector is None:
             return
         if any(cache.get("StatefulSet", key.namespace, name) for name in prerequisites.stateful_sets):

@@ -57,10 +57,8 @@ def get_container_status(pod: Object, name: str) -> Object:
 
 def get_default_container(pod: Object) -> str:
     """Returns the name of the container that kubectl would choose: the annotated one, or else the first."""
-    names, annotated = (
-        list_container_names(pod),
-        _get_metadata_field(pod, "annotations").get(DEFAULT_CONTAINER, ""),
-    )
+    names = list_container_names(pod)
+    annotated = _get_metadata_field(pod, "annotations").get(DEFAULT_CONTAINER, "")
     return annotated if annotated in names else next(iter(names), "")
 
 

@@ -25,7 +25,8 @@ def get_controller(pod: Pod) -> Mapping[str, Any]:
 
 def find_workload(pod: Pod) -> Workload:
     """Returns the pod's controller, or that of its ReplicaSet; the pod itself if it has none."""
-    owner, labels = get_controller(pod), pod["metadata"].get("labels") or {}
+    owner = get_controller(pod)
+    labels = pod["metadata"].get("labels") or {}
     if not owner:
         return Workload("Pod", pod["metadata"]["name"])
     if owner["kind"] == "ReplicaSet":

@@ -88,7 +88,8 @@ def format_bytes(count: float) -> str:
     for larger in ("KiB", "MiB", "GiB", "TiB"):
         if round(count) < 1024:
             break
-        count, unit = count / 1024, larger
+        count = count / 1024
+        unit = larger
     return f"{count:.1f} {unit}" if unit != "B" and count < 9.95 else f"{count:,.0f} {unit}"
 
 

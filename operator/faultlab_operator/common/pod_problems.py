@@ -109,7 +109,8 @@ def find_pod_problem(pod: Pod) -> PodProblem | None:
             return problem
     scheduled = get_condition(pod, "PodScheduled")
     if scheduled.get("status") == "False":
-        reason, detail = scheduled.get("reason") or "Unschedulable", scheduled.get("message") or ""
+        reason = scheduled.get("reason") or "Unschedulable"
+        detail = scheduled.get("message") or ""
         return PodProblem(pod["metadata"]["name"], reason, detail[:MAX_DETAIL_LENGTH])
     return None
 
@@ -249,7 +250,8 @@ def find_newly_unready(
             continue
         exit_codes = {crash.container: crash.exit_code for crash in find_crashes([pod])}
         for spec in list_containers(pod):
-            name, status = spec["name"], get_container_status(pod, spec["name"])
+            name = spec["name"]
+            status = get_container_status(pod, spec["name"])
             if status.get("ready"):
                 continue
             started = ((status.get("state") or {}).get("running") or {}).get("startedAt")
@@ -301,8 +303,10 @@ def _find_container_problem(pod: Pod, container: Mapping[str, Any]) -> PodProble
     normally.
     """
     state = container.get("state") or {}
-    waiting, ended = state.get("waiting") or {}, state.get("terminated") or {}
-    reason, detail = waiting.get("reason"), waiting.get("message") or ""
+    waiting = state.get("waiting") or {}
+    ended = state.get("terminated") or {}
+    reason = waiting.get("reason")
+    detail = waiting.get("message") or ""
     if reason == "CrashLoopBackOff":
         return _describe_crash(pod, container, (container.get("lastState") or {}).get("terminated") or {})
     if ended.get("exitCode") and container.get("restartCount"):
@@ -328,8 +332,10 @@ def _describe_crash(pod: Pod, container: Mapping[str, Any], ended: Mapping[str, 
 
     `crashed_at` is set only if the container crashes repeatedly and by itself.
     """
-    metadata, name = pod["metadata"], container.get("name", "")
-    code, out_of_memory = ended.get("exitCode"), ended.get("reason") == "OOMKilled"
+    metadata = pod["metadata"]
+    name = container.get("name", "")
+    code = ended.get("exitCode")
+    out_of_memory = ended.get("reason") == "OOMKilled"
     ending = "ended" if code is None else f"exited with code {code}"
     last_line = _mask_message(pod, (ended.get("message") or "").strip()).rpartition("\n")[2][
         :MAX_DETAIL_LENGTH

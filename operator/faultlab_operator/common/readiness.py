@@ -23,7 +23,8 @@ def is_pod_ready(pod: Mapping[str, Any] | None) -> bool:
 def find_data_loss_exit(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Returns the container's last termination if it was for lack of data, and otherwise None."""
     for container in (pod.get("status") or {}).get("containerStatuses") or ():
-        now, before = container.get("state") or {}, container.get("lastState") or {}
+        now = container.get("state") or {}
+        before = container.get("lastState") or {}
         ended: Mapping[str, Any] | None = now.get("terminated") or before.get("terminated")
         if ended is not None and ended.get("exitCode") == EXIT_DATA:
             return ended

@@ -22,7 +22,8 @@ def defer_package(name: str) -> None:
     spec = None if name in sys.modules else find_spec(name)
     if spec is None or spec.loader is None:
         return
-    package, loader = module_from_spec(spec), spec.loader
+    package = module_from_spec(spec)
+    loader = spec.loader
 
     def get_missing_attribute(attribute: str) -> Any:
         submodule = f"{name}.{attribute}"

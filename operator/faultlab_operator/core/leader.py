@@ -67,7 +67,8 @@ class Election:
     def on_read(self, record: LeaseRecord | None, now: float) -> None:
         """Notes the record that was just read from the API server. None means that there is no Lease."""
         if record != self._last_record:
-            self._last_record, self._record_changed_at = record, now
+            self._last_record = record
+            self._record_changed_at = now
         if self.is_lost():
             self._held_until = float("-inf")
 

@@ -181,7 +181,8 @@ class WorkQueue:
 
         Returns the requeue delay.
         """
-        began_s, outcome = self._clock.monotonic(), "error"
+        began_s = self._clock.monotonic()
+        outcome = "error"
         try:
             requeue_after_s = await reconciler.reconcile(key)
             outcome = "ok"

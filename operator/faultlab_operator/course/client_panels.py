@@ -23,7 +23,8 @@ class ClientPanels:
 
     def __init__(self, run: FinishedRun, restarts: Sequence[tuple[str, int]]) -> None:
         """`restarts` has a (member, time in ns) pair for each time that a killed member ran again."""
-        self._run, self._restarts = run, restarts
+        self._run = run
+        self._restarts = restarts
 
     def state(self, at_ns: int) -> Iterator[Panel]:
         """Yields the panels for this time of the run; none if the history is not that of a store.

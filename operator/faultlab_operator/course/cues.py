@@ -102,7 +102,8 @@ def _narrate_fault(fault: InjectedFault, shown: Collection[str], loss: PowerLoss
     """Yields the cues for a fault's start and, unless it is a kill or a power failure, for its end."""
     record = fault.record
     pods = list(record.pods or record.onsets)
-    victims, several = join_names(pods) if pods else "", len(pods) > 1
+    victims = join_names(pods) if pods else ""
+    several = len(pods) > 1
     if record.cut_edges:
         yield Cue(fault.start_ns, _describe_partition(record, shown))
         yield Cue(fault.end_ns, "The network is repaired.")
@@ -182,7 +183,8 @@ def _narrate_misleading_timestamp(run: FinishedRun) -> Iterator[Cue]:
     clocks.
     """
     if inversion := find_widest_inversion(CausalOrder(run.events).wall_clock_inversions):
-        cause, effect = inversion.cause, inversion.effect
+        cause = inversion.cause
+        effect = inversion.effect
         yield Cue(
             # The time of an event from a fast clock is that of its arrival, which can be after its effect.
             max(cause.event.time_ns or 0, effect.event.time_ns or 0),
@@ -218,7 +220,8 @@ def _narrate_tally(operations: Sequence[Operation], from_ns: int, until_ns: int)
             served.setdefault(operation.last_member or "the system", Counter())[noun] += 1
         else:
             failed[noun] += 1
-    clauses, messages = [], []
+    clauses = []
+    messages = []
     for member, counts in sorted(served.items()):
         clauses.append(f"{member} says OK to {_format_counts(counts)}")
         most_telling = max(counts, key=lambda noun: (noun != "read", counts[noun]))

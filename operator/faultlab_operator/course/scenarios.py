@@ -47,7 +47,8 @@ def is_run_of(record: RunRecord, manifest: Document) -> bool:
     """Returns whether a run had this scenario's name, systems, load and faults."""
     if record.scenario != manifest["metadata"]["name"]:
         return False
-    expected_spec, actual_spec = fill_defaults(manifest["spec"]), fill_defaults(record.spec)
+    expected_spec = fill_defaults(manifest["spec"])
+    actual_spec = fill_defaults(record.spec)
     return all(expected_spec.get(field) == actual_spec.get(field) for field in _EXPERIMENT_FIELDS)
 
 

@@ -235,7 +235,8 @@ def _must_wait(
     """Returns whether the first statement in `queue` came after one that is still in `other_queue`."""
     _, transaction, sent, _ = queue[0]
     other = other_queue[0].transaction
-    is_aborted, is_last = transaction.outcome != "ok", len(queue) == 1
+    is_aborted = transaction.outcome != "ok"
+    is_last = len(queue) == 1
     will_commit = any(timed.sent.statement.sql == "COMMIT" for timed in other_queue)
     if len(sent.reads) > 1 and transaction.last_member == other.last_member and not other.is_write:
         # The snapshots of one server only grow.
@@ -260,7 +261,8 @@ def _must_wait(
         for timed in other_queue:
             if timed.takes_snapshot:
                 reads += timed.sent.reads
-        written, entries = _get_written_keys(transaction), get_appended_entries(transaction)
+        written = _get_written_keys(transaction)
+        entries = get_appended_entries(transaction)
         return any(key in written and entries.isdisjoint(read_entries) for key, read_entries in reads)
     return False
 

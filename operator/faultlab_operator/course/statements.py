@@ -70,7 +70,8 @@ def _build_read(name: str, key: str, entries: list[str] | None, locking: bool) -
 
     `entries` are the values that were read; None in an aborted transaction, whose results are unknown.
     """
-    list_name, lock = shorten_key(key), " FOR UPDATE" if locking else ""
+    list_name = shorten_key(key)
+    lock = " FOR UPDATE" if locking else ""
     sent = _fill_parameters(sql.select(1, locking=locking), _quote(list_name))
     if list_name in _ACCOUNT_IDS:
         query = f"SELECT balance FROM accounts WHERE id = {_ACCOUNT_IDS[list_name]}{lock}"
@@ -113,9 +114,12 @@ def _build_write(
     name: str, key: str, entry: str, steps: Sequence[Any], settings: TransactionSettings
 ) -> SentStatement:
     """Returns the statement that wrote `entry` to `key`, as SQL and in the words of the load's pattern."""
-    list_name, command, value = shorten_key(key), "RPUSH", _format_row_value([entry])
+    list_name = shorten_key(key)
+    command = "RPUSH"
+    value = _format_row_value([entry])
     if settings.pattern == "deposits":
-        command, before = "SET", steps[0][2]
+        command = "SET"
+        before = steps[0][2]
         value = f"'…{entry},'" if before is None else _format_row_value([*before, entry])
         balance = (
             f"what it read plus {_format_amount([entry])}"
@@ -130,9 +134,11 @@ def _build_write(
         query = f"UPDATE doctors SET on_call = false WHERE name = {_quote(list_name.title())}"
     elif settings.pattern == "transfers":
         if list_name == "debits":
-            sign, text = "-", f"takes {_format_amount([entry])} from the first account"
+            sign = "-"
+            text = f"takes {_format_amount([entry])} from the first account"
         else:
-            sign, text = "+", f"pays {_format_amount([entry])} into the second account"
+            sign = "+"
+            text = f"pays {_format_amount([entry])} into the second account"
         change = f"balance = balance {sign} {ENTRY_DOLLARS}"
         query = f"UPDATE accounts SET {change} WHERE id = {_ACCOUNT_IDS[list_name]}"
     else:

@@ -43,7 +43,8 @@ class StepBuilder:
     """Turns cues into a lesson's steps, by adding the state of the members and links at each cue's time."""
 
     def __init__(self, stored: RecordedRun, system: str, run: FinishedRun, teaching: Teaching) -> None:
-        self._run, self._teaching = run, teaching
+        self._run = run
+        self._teaching = teaching
         self._zero_ms = parse_unix_ms(stored.record.load_started_at) or 0
         hidden = teaching.hidden(run)
         self.shown_members = [member for member in run.members if member not in hidden]

@@ -41,7 +41,8 @@ def read_lesson_run(directory: Path) -> Run:
         loaded = load_run(directory)
     except RecordError as error:
         raise CourseError(f"the run cannot be read: {error}") from error
-    record, operations = stored.record, loaded.operations
+    record = stored.record
+    operations = loaded.operations
     system = record.system_under_load or next(iter(record.members), "")
     kind = SYSTEMS.get(record.kinds_of_systems.get(system, ""))
     if kind is None or not operations:
@@ -81,7 +82,8 @@ def _build_steps(
     run: FinishedRun, record: RunRecord, teaching: Teaching, step_builder: StepBuilder
 ) -> Iterator[Step]:
     """Yields a step for each cue of the run, with the panels that show the state at the cue's time."""
-    followed_key, client_panels = FollowedKey(run), ClientPanels(run, step_builder.list_restarts())
+    followed_key = FollowedKey(run)
+    client_panels = ClientPanels(run, step_builder.list_restarts())
     settings = Transactions.model_validate(
         (record.spec.get("load") or {}).get("transactions") or {}
     ).to_settings()

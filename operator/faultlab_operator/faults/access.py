@@ -67,7 +67,8 @@ class NamespaceAccess:
         if not needs_check(fault):
             return None
         api = FAULTS[fault.kind_name].api
-        own, named = fault.metadata.namespace, _list_named_namespaces(fault)
+        own = fault.metadata.namespace
+        named = _list_named_namespaces(fault)
         pinned = fault.status.namespace
         if pinned and pinned not in named:
             return Refusal(
@@ -108,7 +109,8 @@ class NamespaceAccess:
         """
         if self._services.settings.single_user:
             return True
-        since, metadata = self._enforced_since.get(policy), fault.metadata
+        since = self._enforced_since.get(policy)
+        metadata = fault.metadata
         if since is None or metadata.creation_timestamp is None:
             return False
         if SCENARIO in metadata.labels and fault.scenario is None:
@@ -135,12 +137,11 @@ class NamespaceAccess:
 
     def _refuse_without_label(self, namespace: str, policy: str, label: str) -> Refusal:
         """Returns the refusal for a fault that `policy` did not check, with advice to label the namespace."""
-        why, remedy = f"the admission policy {policy} is not in force", ""
+        why = f"the admission policy {policy} is not in force"
+        remedy = ""
         if self._enforced_since.get(policy) is not None:
-            why, remedy = (
-                f"it is older than the admission policy {policy}",
-                "delete it and apply it again, or ",
-            )
+            why = f"it is older than the admission policy {policy}"
+            remedy = "delete it and apply it again, or "
         return Refusal(
             "NoConsent",
             f"nobody has checked that its author could do this by hand in namespace {namespace} ({why}): "
@@ -149,9 +150,11 @@ class NamespaceAccess:
 
     def _refuse_without_consent(self, own: str, namespace: str, allowed: set[str]) -> Refusal:
         """Returns the refusal for an unchecked fault on another namespace, with advice on giving consent."""
-        why, remedy = f"the admission policy {POLICY} is not in force", f"create the fault in {namespace}"
+        why = f"the admission policy {POLICY} is not in force"
+        remedy = f"create the fault in {namespace}"
         if self._enforced_since.get(POLICY) is not None:
-            why, remedy = f"it is older than the admission policy {POLICY}", "delete it and apply it again"
+            why = f"it is older than the admission policy {POLICY}"
+            remedy = "delete it and apply it again"
         return Refusal(
             "NoConsent",
             f"nobody has checked that its author may inject faults in namespace {namespace} ({why}): "

@@ -96,10 +96,12 @@ async def prove_with_services(
     for route, result in zip(routes, results, strict=True):
         if result.is_local:
             continue
-        outcome, ms = result.outcome, result.took_ms
+        outcome = result.outcome
+        ms = result.took_ms
         min_ms = None if delay_ms is None else delay_ms * route.directions * (1 - _TOLERANCE)
         if outcome == "ok" and (min_ms is None or ms < min_ms):
-            client, service = route.client.ref.name, route.service.name
+            client = route.client.ref.name
+            service = route.service.name
             return Proof(False, f"{client} still connects through Service {service}, in {ms:.1f} ms")
         if outcome == ("timeout" if delay_ms is None else "ok"):
             fastest_ms[route.service.name] = min(ms, fastest_ms.get(route.service.name, ms))

@@ -95,7 +95,8 @@ class ContinuityTracker:
             await record_services(services, *moved)
         except (NotYet, Refusal):
             return
-        kind, before = FAULTS[fault.kind_name], FAULTS[fault.kind_name].touches(fault)
+        kind = FAULTS[fault.kind_name]
+        before = FAULTS[fault.kind_name].touches(fault)
         fault.status = moved[0]
         if kind.covers_predecessors:
             record_successors(fault.status, successor_of)
@@ -173,7 +174,8 @@ class ContinuityTracker:
 
         Skips advances smaller than `VOUCH_STEP`.
         """
-        status, until = fault.status, self._leases.confirmed_until(fault.id)
+        status = fault.status
+        until = self._leases.confirmed_until(fault.id)
         if until is None or status.heals_at is None:
             return
         if status.vouched_until is None or until - parse_time(status.vouched_until) >= VOUCH_STEP:
@@ -255,7 +257,8 @@ class ContinuityTracker:
         """Sets `Interrupted` and saves a warning if a terminating pod, or a rollout's extra pod, has been
         outside the fault for long. Skips a fault that is already interrupted or follows a leadership role.
         """
-        status, allowed_s = fault.status, max(MIN_ESCAPE_S, ESCAPE_SHARE * fault.spec.lasts.seconds)
+        status = fault.status
+        allowed_s = max(MIN_ESCAPE_S, ESCAPE_SHARE * fault.spec.lasts.seconds)
         since = services.clock.now() - timedelta(seconds=allowed_s)
         if status.is_true("Interrupted") or not status.injected_at:
             return

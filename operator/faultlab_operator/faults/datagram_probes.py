@@ -63,7 +63,8 @@ async def probe(
 
     Raises AgentError if a node's agent cannot take part.
     """
-    closed, left_open = _list_paths(cut, pods), _list_paths(uncut, pods)
+    closed = _list_paths(cut, pods)
+    left_open = _list_paths(uncut, pods)
     sockets = await _open_sockets(agents, pods, {*closed, *left_open})
     nonces = {secrets.token_hex(8): path for path in (*closed, *left_open)}
     open_nonces = [nonce for nonce, path in nonces.items() if path in left_open]

@@ -25,7 +25,8 @@ def seconds_until_change(fault: FaultResource, now: datetime) -> float:
 
     A flapping fault waits until its previous change is proven.
     """
-    spec, status = fault.spec, fault.status
+    spec = fault.spec
+    status = fault.status
     if spec.paused or spec.cycle is None:
         return math.inf if spec.paused == status.lifted else 0.0
     if not status.is_true("Lifted" if status.lifted else "EffectObserved"):
@@ -50,7 +51,8 @@ class GapController:
         """Saves a new gap in the status, with `Lifted` still unknown, has the agents remove the fault, and
         waits up to `AGENT_WAIT_S` for them to confirm.
         """
-        status, nodes = fault.status, self._leases.list_nodes(fault.id)
+        status = fault.status
+        nodes = self._leases.list_nodes(fault.id)
         number = status.gaps[-1].number + 1 if status.gaps else 1
         status.gaps = [*status.gaps, Gap(number=number, started_at=format_time(self._clock.now()))][
             -MAX_GAPS:

@@ -105,7 +105,8 @@ class NodeLease:
         self.wanted = wanted
         if requested != self.requested:
             self.requested = requested
-            known, due = self._lease_ends, self._clock.monotonic() + LEASE_S
+            known = self._lease_ends
+            due = self._clock.monotonic() + LEASE_S
             self._lease_ends = {injection.id: known.get(injection.id, due) for injection in requested}
             self.lapsed |= {
                 gone for gone in known.keys() - self._lease_ends.keys() if known[gone] < due - LEASE_S
@@ -181,26 +182,30 @@ class NodeLease:
         Success extends the leases and records lapses and problems. An AgentError is stored in `error`, and
         not raised.
         """
-        wanted, uncertain_before = self._select_injections(), self._uncertain
+        wanted = self._select_injections()
+        uncertain_before = self._uncertain
         self._uncertain |= _find_changed_faults(self.confirmed or (), wanted)
         try:
             status, sent_at = await self._send(wanted)
         except AgentError as error:
             if str(error) != self.error:
                 log.warning("%s", error)
-            self.error, self._agents_clock = str(error), None
+            self.error = str(error)
+            self._agents_clock = None
             if not error.unsure:
                 self._uncertain = uncertain_before
         else:
             self._uncertain = frozenset()
             self._note_lapses(wanted)
-            self.error, self.confirmed = "", wanted
+            self.error = ""
+            self.confirmed = wanted
             self._free_at = self._estimate_answer_time(sent_at) + LEASE_S
             self._lease_ends |= {
                 injection.id: sent_at + LEASE_S for injection in wanted if injection.id in self._lease_ends
             }
             self.applied = _collect_problems(status)
-        completed, self.next_response = self.next_response, asyncio.get_running_loop().create_future()
+        completed = self.next_response
+        self.next_response = asyncio.get_running_loop().create_future()
         completed.set_result(None)
 
     async def _send(self, wanted: tuple[AnyInjection, ...]) -> tuple[InjectionsStatus, float]:
@@ -408,7 +413,8 @@ def _collect_problems(status: InjectionsStatus) -> dict[tuple[str, str], str]:
     applied: dict[tuple[str, str], str] = {}
     for state in status.injections:
         if state.owner == OWNER:
-            key, problem = (state.id, state.pod.name), "" if state.applied else state.message or "not applied"
+            key = (state.id, state.pod.name)
+            problem = "" if state.applied else state.message or "not applied"
             applied[key] = applied.get(key) or problem
     return applied
 

@@ -65,7 +65,8 @@ def find_reachable_addresses(source: Iterable[str], target: Iterable[str]) -> tu
 
 def explain_protection(pod: Mapping[str, Any]) -> str:
     """Returns why no fault of any kind may affect this pod, or an empty string if faults may."""
-    metadata, spec = pod["metadata"], pod.get("spec") or {}
+    metadata = pod["metadata"]
+    spec = pod.get("spec") or {}
     if (metadata.get("labels") or {}).get(APP_NAME) in (AGENT_APP, "faultlab-operator"):
         return "is part of the lab, which has to heal faults"
     if metadata.get("namespace") == "kube-system" or (spec.get("priorityClassName") or "").startswith(
@@ -86,7 +87,8 @@ def locate_container(pod: Mapping[str, Any], container: str | None = None) -> Po
     node = (pod.get("spec") or {}).get("nodeName")
     addresses = get_addresses(pod)
     name = container or get_default_container(pod)
-    spec, reported = get_container_spec(pod, name), get_container_status(pod, name)
+    spec = get_container_spec(pod, name)
+    reported = get_container_status(pod, name)
     if not (node and addresses and reported.get("containerID")) or (container and not spec):
         return None
     if status.get("phase") in ("Succeeded", "Failed"):

@@ -597,7 +597,8 @@ class FaultReconciler:
 
         The previous answers stay if it fails or lasts until the heal.
         """
-        look_up, clock = FAULTS[fault.kind_name].look_up, self._services.clock
+        look_up = FAULTS[fault.kind_name].look_up
+        clock = self._services.clock
         last_at = self._looked_up_at.setdefault(fault.id, clock.monotonic())
         if look_up is not None and clock.monotonic() - last_at >= LOOK_UP_EVERY_S:
             assert fault.status.heals_at is not None

@@ -32,7 +32,8 @@ async def report_recovery(services: Services, fault: FaultResource, write: Fault
 
     The condition is Unknown for `MIN_UPTIME` after the heal, in which a container may restart or crash.
     """
-    status, now = fault.status, services.clock.now()
+    status = fault.status
+    now = services.clock.now()
     if not (status.injected_at and status.healed_at) or status.is_true(RECOVERED):
         return False
     if status.heal_verified_at and FAULTS[fault.kind_name].replaces is not None:
@@ -52,17 +53,21 @@ async def report_recovery(services: Services, fault: FaultResource, write: Fault
         return False
     was_down = status.is_false(RECOVERED)
     if not targets:
-        recovered, reason, message = None, "TargetsGone", "its targets have left the system"
+        recovered = None
+        reason = "TargetsGone"
+        message = "its targets have left the system"
     elif now - healed < MIN_UPTIME:
-        recovered, reason, message = None, "Waiting", abridge(problems) or "its targets have to stay up"
+        recovered = None
+        reason = "Waiting"
+        message = abridge(problems) or "its targets have to stay up"
     elif problems:
-        recovered, reason, message = False, "TargetDown", abridge(problems)
+        recovered = False
+        reason = "TargetDown"
+        message = abridge(problems)
     else:
-        recovered, reason, message = (
-            True,
-            "TargetsBack",
-            f"{join_names(abbreviate_names(sorted(targets)))} came back",
-        )
+        recovered = True
+        reason = "TargetsBack"
+        message = f"{join_names(abbreviate_names(sorted(targets)))} came back"
     write.condition(RECOVERED, recovered, reason, message)
     is_down = status.is_false(RECOVERED)
     if (was_down or is_down) and not fault.scenario:  # A run quotes the message, and judges recovery itself.
@@ -76,7 +81,9 @@ async def _find_targets(services: Services, fault: FaultResource) -> dict[str, O
 
     A pod that has left its system, or whose system is gone, does not have to.
     """
-    kind, cache, namespace = FAULTS[fault.kind_name], services.cache, fault.target_namespace
+    kind = FAULTS[fault.kind_name]
+    cache = services.cache
+    namespace = fault.target_namespace
     system = fault.spec.selector and fault.spec.selector.system
     if system and cache.get(system.kind, namespace, system.name) is None:
         return {}

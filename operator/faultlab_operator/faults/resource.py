@@ -476,7 +476,8 @@ class ContainerStatus(TargetedStatus):
 
     def shared_with(self, other: "ContainerStatus") -> list[str]:
         """Returns the targets in which both faults hit the same container, formatted for messages."""
-        own_containers, other_containers = self.container_names, other.container_names
+        own_containers = self.container_names
+        other_containers = other.container_names
         common_pods = sorted(set(self.targets) & set(other.targets))
         return label_with_containers(
             [pod for pod in common_pods if own_containers.get(pod) == other_containers.get(pod)],

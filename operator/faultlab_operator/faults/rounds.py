@@ -45,7 +45,8 @@ def compute_next_time(schedule: str, after: datetime, origin: datetime) -> datet
 
 def awaits_round(fault: FaultResource) -> bool:
     """Returns whether no round is under way and another is to come. No round follows a heal that failed."""
-    spec, status = fault.spec, fault.status
+    spec = fault.spec
+    status = fault.status
     if (spec.schedule is None and spec.repeat is None) or spec.dry_run or is_heal_requested(fault):
         return False
     if status.round is None:
@@ -79,7 +80,8 @@ def advance(fault: FaultResource, now: datetime) -> float | None:
 
 def _compute_due_time(fault: FaultResource, now: datetime) -> datetime:
     """Returns when the next round begins: as planned unless missed, else by the gap and the schedule."""
-    spec, status = fault.spec, fault.status
+    spec = fault.spec
+    status = fault.status
     if status.next_at and now - parse_time(status.next_at) <= STARTING_DEADLINE:
         return parse_time(status.next_at)
     earliest = now

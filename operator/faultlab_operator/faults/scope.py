@@ -175,7 +175,8 @@ def _find_external_members(
             system = Key(EXTERNAL_SYSTEM_KIND, namespace, manifest["metadata"]["name"])
             members = SYSTEMS[system.kind].topology.members(manifest)
             if matching := labelled.intersection(members):
-                found[system], sizes[system] = matching, len(members)
+                found[system] = matching
+                sizes[system] = len(members)
     for system in sorted(found, key=lambda candidate: (-sizes[candidate], candidate)):
         if all(other.namespace == system.namespace and found[other] <= found[system] for other in found):
             return {system: found[system]}

@@ -192,7 +192,8 @@ def _build_power_failure(aim: Aim) -> list[Step]:
 
 
 def _build_kill_during_partition(aim: Aim) -> list[Step]:
-    (partition,), (kill,) = _build_partition(aim), _build_kill_and_restart(aim)
+    (partition,) = _build_partition(aim)
+    (kill,) = _build_kill_and_restart(aim)
     return [
         partition._replace(duration_s=SECOND_FAULT_DELAY_S + aim.duration_s),
         kill._replace(at_s=SECOND_FAULT_DELAY_S, follows_first=True),

@@ -95,7 +95,8 @@ async def list_services_for_choice(services: Services, fault: FaultResource, sco
 
     Raises NotYet if the Services cannot be read.
     """
-    spec, namespace = fault.spec, scope.system.namespace
+    spec = fault.spec
+    namespace = scope.system.namespace
     if not isinstance(spec, ContainerSpec) or spec.container or scope.system.kind != EXTERNAL_SYSTEM_KIND:
         return []
     pods = (services.cache.get("Pod", namespace, name) for name in scope.members)

@@ -73,7 +73,8 @@ class ArtifactHandlers:
 
     async def list_runs(self, request: web.Request) -> web.Response:
         """Serves the summaries of the stored runs, filtered by the query's `namespace` and `name`."""
-        namespace, name = request.query.get("namespace"), request.query.get("name")
+        namespace = request.query.get("namespace")
+        name = request.query.get("name")
         if not all(is_name(value) for value in (namespace, name) if value):
             raise web.HTTPBadRequest(text="namespace and name are Kubernetes names: a-z, 0-9, '-' and '.'\n")
         stored_runs = await asyncio.to_thread(self._store.list_runs, namespace or None, name or None)
@@ -88,7 +89,8 @@ class ArtifactHandlers:
 
     async def get_live_view(self, request: web.Request) -> web.Response:
         """Serves a scenario's live view with the events that follow the query's `after` id, or 404."""
-        namespace, name = request.match_info["namespace"], request.match_info["name"]
+        namespace = request.match_info["namespace"]
+        name = request.match_info["name"]
         after = request.query.get("after", "0")
         if not re.fullmatch(r"[0-9]{1,16}", after) or int(after) > MAX_EVENT_ID:
             raise web.HTTPBadRequest(text="after is the id of an event: write a number from 0\n")
@@ -153,7 +155,8 @@ class ArtifactHandlers:
             return None
         if "uid" in names:
             return self._store.find_by_uid(names["uid"])
-        namespace, name = names["namespace"], names["name"]
+        namespace = names["namespace"]
+        name = names["name"]
         obj = self._services.cache.get("Scenario", namespace, name)
         return self._store.find(namespace, name, None if obj is None else obj["metadata"].get("uid"))
 

@@ -77,7 +77,8 @@ class EngineProcess:
         await self._kill()
 
     async def _kill(self) -> None:
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is not None:
             await kill(process)
 

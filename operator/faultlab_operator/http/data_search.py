@@ -31,7 +31,9 @@ class DataSearch:
     """Searches only pods that faults may hit. Without the page's token, a file is known only by its mount."""
 
     def __init__(self, services: Services, agents: Agents, tokens: Tokens) -> None:
-        self._services, self._agents, self._tokens = services, agents, tokens
+        self._services = services
+        self._agents = agents
+        self._tokens = tokens
         self._lock: Final = asyncio.Lock()
 
     def routes(self) -> list[web.RouteDef]:
@@ -49,7 +51,8 @@ class DataSearch:
             except (Refusal, KubeError) as error:
                 raise web.HTTPForbidden(text=f"{error}\n") from error
             for pod in pods:
-                owner, phase = find_workload(pod), (pod.get("status") or {}).get("phase")
+                owner = find_workload(pod)
+                phase = (pod.get("status") or {}).get("phase")
                 is_going = phase in ("Succeeded", "Failed") or pod["metadata"].get("deletionTimestamp")
                 if (owner.kind, owner.name) == (kind, name) and not is_going:
                     for container in list_container_names(pod):

@@ -110,7 +110,8 @@ class IndexPage:
 
     def _find_locust_url(self, scenario: Scenario) -> str:
         """Returns the URL of Locust's page for the scenario's load or dashboard, or an empty string."""
-        namespace, name = scenario.metadata.namespace, get_load_name(scenario)
+        namespace = scenario.metadata.namespace
+        name = get_load_name(scenario)
         loads = [(name, get_load_pod_name(name))]
         dashboards = find_dashboards(self._services.cache, get_all_systems(scenario))
         loads += [(dashboard.hub_name, dashboard.pod_name) for dashboard in dashboards]

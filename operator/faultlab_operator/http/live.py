@@ -72,7 +72,8 @@ class LiveViews:
 
     def _get_load_status(self, scenario: Scenario) -> LoadStatus | None:
         """Returns the load's status, or without a load the merged status of the pods that write histories."""
-        namespace, hub = scenario.metadata.namespace, self._services.loads
+        namespace = scenario.metadata.namespace
+        hub = self._services.loads
         if scenario.spec.load is None:
             return merge_statuses(
                 get_writer_statuses(hub, namespace, list_history_writers(scenario, self._services.cache))
@@ -143,7 +144,9 @@ class _EventTail:
             with self._path.open("rb") as lines:
                 inode = os.fstat(lines.fileno()).st_ino
                 if inode != self._inode:
-                    self._inode, self._offset, self._events = inode, 0, []
+                    self._inode = inode
+                    self._offset = 0
+                    self._events = []
                 lines.seek(self._offset)
                 chunk = lines.read()
         except FileNotFoundError:

@@ -83,7 +83,8 @@ class LoadEventPublisher:
         cache = self._services.cache
         loads: dict[str, tuple[str, Key]] = {}
         for obj in cache.list("LoadTest"):
-            key, system = get_object_key(obj), obj["spec"]["system"]
+            key = get_object_key(obj)
+            system = obj["spec"]["system"]
             # A load's new pod needs a full snapshot again.
             status = self._services.loads.get_status(key.namespace, key.name)
             uid = f"{obj['metadata'].get('uid')}/{status and status.started_at_monotonic_ns}"

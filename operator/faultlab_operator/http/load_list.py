@@ -90,7 +90,8 @@ class LoadList:
         for pod, owner, hub_name in iter_load_pods(self._services.cache):
             if get_address(pod) is None:
                 continue
-            metadata, namespace = owner["metadata"], pod["metadata"]["namespace"]
+            metadata = owner["metadata"]
+            namespace = pod["metadata"]["namespace"]
             scenario = (metadata.get("labels") or {}).get(SCENARIO)
             system = owner["spec"].get("system") or {"kind": owner["kind"], "name": metadata["name"]}
             status = self._services.loads.get_status(namespace, hub_name)

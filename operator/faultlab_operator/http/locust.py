@@ -97,7 +97,8 @@ class LocustProxy:
         rest = request.rel_url.raw_path.split("/", 3)[3]
         if rest:
             require_same_origin(request)
-        name, address = pod["metadata"]["name"], get_address(pod)
+        name = pod["metadata"]["name"]
+        address = get_address(pod)
         if address is None:
             raise web.HTTPBadGateway(text=f"load pod {name} is not running (any more)\n")
         query = request.rel_url.raw_query_string

@@ -33,7 +33,8 @@ class Player:
     """The player's files, and the calls that this server offers. `host` tells the page who serves it."""
 
     def __init__(self, host: Literal["operator", "local"], calls: Mapping[str, Call]) -> None:
-        self._host, self._calls = host, calls
+        self._host = host
+        self._calls = calls
 
     def routes(self) -> list[web.RouteDef]:
         """Returns the routes below `/learn/`."""

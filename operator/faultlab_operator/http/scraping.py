@@ -82,13 +82,16 @@ class ScrapeProxy:
         """Yields the metrics URL and labels of the agents, and of the lab's pods with an admin port."""
         operator_namespace = self._services.settings.namespace
         for pod in self._services.cache.list("Pod"):
-            metadata, spec = pod["metadata"], pod.get("spec") or {}
+            metadata = pod["metadata"]
+            spec = pod.get("spec") or {}
             labels = metadata.get("labels") or {}
             address = (pod.get("status") or {}).get("podIP")
             if labels.get(APP_NAME) == AGENT_APP and metadata["namespace"] == operator_namespace:
-                port, target_labels = AGENT_PORT, {"node": spec.get("nodeName") or ""}
+                port = AGENT_PORT
+                target_labels = {"node": spec.get("nodeName") or ""}
             elif labels.get(MANAGED_BY) == "faultlab" and _has_admin_port(spec):
-                port, target_labels = ADMIN_PORT, {"system": labels.get(INSTANCE) or ""}
+                port = ADMIN_PORT
+                target_labels = {"system": labels.get(INSTANCE) or ""}
             else:
                 continue
             if address:

@@ -51,7 +51,9 @@ class Activity:
         """
         latencies: defaultdict[int, int] = defaultdict(int)
         for op in operations:
-            start, end, intended = op.start, op.end, op.intended
+            start = op.start
+            end = op.end
+            intended = op.intended
             self.invoked[op.member].add(start // TICK_NS)
             # `Operation.completed` and `Operation.due`, inlined for speed.
             completed = op.given_up if end is None else end - op.widened[1]

@@ -223,7 +223,8 @@ def select_invoked_within(operations: Sequence[Operation], window: Window) -> It
 
 def count_invoked_within(operations: Sequence[Operation], windows: Iterable[Window]) -> int:
     """Returns how many operations were invoked within any of the windows, which may overlap."""
-    count, counted_until_ns = 0, 0
+    count = 0
+    counted_until_ns = 0
     for window in sorted(windows, key=lambda window: window.start_ns):
         start_ns = max(window.start_ns, counted_until_ns)
         if start_ns < window.end_ns:

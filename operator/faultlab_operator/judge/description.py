@@ -29,7 +29,9 @@ from faultlab_operator.runs.record import RunRecord
 
 def describe(measured: Measurements, subject: Subject, decision: Decision) -> VerdictDocument:
     """Builds the contents of verdict.json: the verdict with its reasons, story, summary and tables."""
-    run, record, checks = measured.run, measured.record, decision.checks
+    run = measured.run
+    record = measured.record
+    checks = decision.checks
     sections = [decision.checked_figures, *measured.report_sections.values(), *decision.checked_orders]
     description = subject.describe(sections)
 
@@ -58,7 +60,8 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
 
     own_tables = list(chain.from_iterable(section.tables for section in sections))
     own_tables += build_power_failure_tables(record)
-    elections, times = measured.elections, subject.durations
+    elections = measured.elections
+    times = subject.durations
     cpu = summarize_cpu_by_period(subject.steady_state)
     return VerdictDocument(
         verdict=decision.verdict,

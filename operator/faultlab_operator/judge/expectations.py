@@ -191,7 +191,9 @@ def _find_unknown_names(
     anomalies = (*ANOMALIES, *_map_anomalies_to_invariants(invariants))
     errors: list[str] = []
     for index, entry in enumerate(expect):
-        name, anomaly, part = entry.check, entry.anomaly, entry.of
+        name = entry.check
+        anomaly = entry.anomaly
+        part = entry.of
         if is_leak_check(entry):
             continue  # Its `of` names pods, which may not exist yet.
         if name not in checks and anomaly not in anomalies:
@@ -252,7 +254,8 @@ def _check_measure_limit(entry: ExpectEntry, measurements: Sequence[Measurement]
 
     If some system has no value, the check can fail but cannot pass.
     """
-    name, limit = str(entry.check), entry.at_most or ""
+    name = str(entry.check)
+    limit = entry.at_most or ""
     try:
         at_most = float(limit)
     except ValueError as error:

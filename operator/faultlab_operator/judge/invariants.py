@@ -135,7 +135,8 @@ def iter_system_runs(
     run: RecordedRun, faults: Sequence[FaultWindow]
 ) -> Iterator[tuple[str, System[Any], SystemRun]]:
     """Yields the name, the definition and the view of the run of each system whose kind is known."""
-    record, by_member = run.record, _group_by_member(run.events)
+    record = run.record
+    by_member = _group_by_member(run.events)
     records = {fault.name: fault for fault in record.faults}
     targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
     for name, kind in record.kinds_of_systems.items():
@@ -215,7 +216,9 @@ def _combine_events_and_history(
         members_report = by_events.message if by_members == "fail" else "no member reported that"
         message = f"two sources disagree: by the clients' history, {by_history.message}; but {members_report}"
     elif result == "pass" and check.idle and not by_history.operations:
-        result, message, exercised = "unknown", check.idle, False
+        result = "unknown"
+        message = check.idle
+        exercised = False
     evidence: dict[str, Any] = {**(by_history.evidence or {}), **(by_events.evidence or {})}
     return CheckRecord(
         by_events.name,

@@ -38,7 +38,8 @@ def explain_stalls(stalls: Sequence[LoadChange]) -> list[Reason]:
             by_line.setdefault((blocker.file, blocker.line), _make_blocked_reason(stall, blocker))
     reasons = list(by_line.values())[:MAX_LINES]
     if (starved := next(filter(_is_caused_by_machine, stalls), None)) is not None:
-        length, time = format_duration(starved.lasted_ns), format_history_time(starved.time_ns)
+        length = format_duration(starved.lasted_ns)
+        time = format_history_time(starved.time_ns)
         reasons.append(doubts.LOAD_STOOD_STILL.make_reason(length=length, time=time))
     return reasons
 
@@ -57,7 +58,8 @@ def _is_caused_by_machine(stall: LoadChange) -> bool:
 
 def _make_blocked_reason(stall: LoadChange, blocker: Blocker) -> Reason:
     """Returns the doubt that names the line of code that blocked the load, with advice on fixing it."""
-    length, time = format_duration(blocker.blocked_ns), format_history_time(stall.time_ns)
+    length = format_duration(blocker.blocked_ns)
+    time = format_history_time(stall.time_ns)
     how_long = f"for {length} at {time}"
     if blocker.repeated:
         how_long = f"again and again, for {length} of the {format_duration(stall.lasted_ns)} from {time} on"

@@ -182,9 +182,11 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     If the history is long, `long_history` is read instead of the file, so that the caller sees its events
     too.
     """
-    record, events = read_record(directory), read_run_events(directory)
+    record = read_record(directory)
+    events = read_run_events(directory)
     record = _note_truncation(_mask_stored_secrets(record), get_history_bytes(directory), len(events))
-    path, events = directory / HISTORY_FILE, _drop_teardown_events(events)
+    path = directory / HISTORY_FILE
+    events = _drop_teardown_events(events)
     usage = read_usage_record(directory)
     logs = read_logs(directory).containers if record.aftermath else ()
     withheld = read_containers(directory).withheld_logs if record.aftermath else ()
@@ -227,7 +229,8 @@ def _note_truncation(record: RunRecord, size: int, event_count: int) -> RunRecor
 
 def _store_history(path: Path, events: Iterable[Event] | None) -> StoredHistory:
     """Returns the history as an on-disk table. Counts the operations meanwhile, which saves a second pass."""
-    whole, over_time = Totals(), Activity()
+    whole = Totals()
+    over_time = Activity()
 
     def count(batch: list[Operation]) -> None:
         whole.add(batch)

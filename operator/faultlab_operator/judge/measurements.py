@@ -96,7 +96,8 @@ def measure(run: RecordedRun) -> Measurements:
     The `durability` checks are computed only when they are first used.
     """
     record = run.record
-    faults, changes = find_fault_windows(record), read_load_changes(run.history)
+    faults = find_fault_windows(record)
+    changes = read_load_changes(run.history)
     useless_writes = [
         *run.durability.lost,
         *run.dropped_writes,

@@ -19,7 +19,9 @@ def compute_served_share(operations: Sequence[Operation], missed: int = 0) -> fl
     run_totals = compute_totals(operations)
     if not any(code.startswith(NO_CAPACITY) for code in run_totals.error_codes):
         return None
-    offered, answered, refused = missed, 0, 0
+    offered = missed
+    answered = 0
+    refused = 0
     for operation in operations:
         if run_totals.last_write_ns is None or operation.start <= run_totals.last_write_ns:
             offered += 1

@@ -151,7 +151,8 @@ class Starvation:
 
         `when` is a phrase such as "after the fault".
         """
-        busy_ns, stalled_ns = self.busy_ns(windows), self._stalled_ns(windows)
+        busy_ns = self.busy_ns(windows)
+        stalled_ns = self._stalled_ns(windows)
         text = f"processes outside the run kept the machine busy for {format_duration(busy_ns)} {when}"
         if stalled_ns > busy_ns:
             text = f"the machine did not let the load run for {format_duration(stalled_ns)} {when}"
@@ -209,7 +210,8 @@ def _select_busy(intervals: Sequence[_Interval], cores: int, onset_ns: int | Non
     usual_outside = median([interval.outside_cores for interval in before] or [0.0])
     was_busy = False
     for interval in intervals:
-        own, outside = interval.own_cores, interval.outside_cores
+        own = interval.own_cores
+        outside = interval.outside_cores
         others_rose = outside - usual_outside >= max(MIN_OUTSIDE_RISE_CORES, own - usual_own)
         became_busy = others_rose and interval.pressure - usual_pressure >= MIN_PRESSURE_RISE
         # If the machine had room for the run until the fault, steady neighbours have not taken it away.
@@ -251,7 +253,10 @@ def _average(intervals: Sequence[_Interval], windows: Sequence[Window]) -> tuple
 
     Returns None if no interval overlaps a window.
     """
-    total_ns, pressure, own, outside = 0, 0.0, 0.0, 0.0
+    total_ns = 0
+    pressure = 0.0
+    own = 0.0
+    outside = 0.0
     for overlap_ns, interval in _iter_overlaps(intervals, windows):
         total_ns += overlap_ns
         pressure += overlap_ns * interval.pressure

@@ -40,7 +40,8 @@ def drop_starved_probes(record: RunRecord, starvation: Starvation) -> RunRecord:
                 restarts.append(restart)
         record = replace(record, restarts=replace(record.restarts, restarts=tuple(restarts)))
     if record.endpoints is not None:
-        changes, starved = [], set[str]()
+        changes = []
+        starved = set[str]()
         for change in record.endpoints.changes:
             starved.difference_update(change.joined)
             starved.update(pod for pod in change.left if was_starved(pod, change.time_ns))

@@ -59,10 +59,8 @@ def _did_background_traffic_matter(traffic: FaultTraffic, steady: SteadyState) -
         return False
     with suppress(Unmeasurable):
         period = steady.timeline.merge_fault_windows(windows)
-        during, usual = (
-            Tally(period, steady.requests),
-            steady.tally("before").error_rate or 0.0,
-        )
+        during = Tally(period, steady.requests)
+        usual = steady.tally("before").error_rate or 0.0
         return during.failed >= MIN_FAILURES + 2 * usual * during.total
     return False
 

@@ -68,7 +68,8 @@ def _convert_operator_reasons(measured: Measurements) -> list[Reason]:
 
 def _find_unstarted_fault_doubts(measured: Measurements) -> list[Reason]:
     """Returns a doubt if planned faults never began, unless the load ended early after some had run."""
-    record, spec = measured.record, measured.record.scenario_spec
+    record = measured.record
+    spec = measured.record.scenario_spec
     planned = len(spec.timeline) or bool(spec.nemesis)
     missing = planned - len(record.faults)
     if missing <= 0:
@@ -93,7 +94,8 @@ def timed_out_before_faults(record: RunRecord) -> bool:
 
     Such a run goes straight to Heal, and the operator tests the timeout before any other cause.
     """
-    heal, timeout = _find_phase(record.phases, "Heal"), record.scenario_spec.timeout
+    heal = _find_phase(record.phases, "Heal")
+    timeout = record.scenario_spec.timeout
     if heal is None or timeout is None:
         return False
     elapsed = parse_time(heal.started_at) - parse_time(record.started_at)
@@ -105,7 +107,8 @@ def find_load_stall_doubts(measured: Measurements) -> list[Reason]:
 
     Requests only seem to hang during such a stall.
     """
-    record, operations = measured.record, measured.run.operations
+    record = measured.record
+    operations = measured.run.operations
     if not operations or record.load_started_at is None:
         return []
     ends = [to_history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
@@ -116,7 +119,8 @@ def find_load_stall_doubts(measured: Measurements) -> list[Reason]:
 
 def find_warm_up_doubts(measured: Measurements) -> list[Reason]:
     """Returns a reason if the load never warmed up, or stayed below the scenario's minimum rate."""
-    record, operations = measured.record, measured.run.operations
+    record = measured.record
+    operations = measured.run.operations
     warm_up = record.scenario_spec.warm_up
     minimum = warm_up.minimum_operations_per_second
     phase = _find_phase(record.phases, "WarmUp")

@@ -112,10 +112,8 @@ class KubeClient:
         """
         if self._log_session is None:
             self._log_session = create_session(self._connection, FIELD_MANAGER, MAX_LOG_CONNECTIONS)
-        path, authorization = (
-            self._resources["Pod"].build_path(namespace, pod, "log"),
-            self._connection.authorization,
-        )
+        path = self._resources["Pod"].build_path(namespace, pod, "log")
+        authorization = self._connection.authorization
         timeout = aiohttp.ClientTimeout(total=None if "follow" in query else TIMEOUT_S, connect=TIMEOUT_S)
         try:
             if (credential := authorization.get_cached()) is None:

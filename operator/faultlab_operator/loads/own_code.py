@@ -81,7 +81,8 @@ def _check_files(locustfile: Locustfile) -> None:
 
     Nothing is unpacked here. That happens in the load's pod, where it can harm nobody else.
     """
-    files, entry_path = locustfile.get_files(), locustfile.get_entry_path()
+    files = locustfile.get_files()
+    entry_path = locustfile.get_entry_path()
     try:
         files.check()
         for path in filter(None, (entry_path, locustfile.working_directory)):

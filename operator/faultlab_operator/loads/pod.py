@@ -119,7 +119,8 @@ def convert_shape(load: LoadTest) -> Shape | None:
     shape = load.spec.shape
     if shape is None:
         return None
-    spikes, waves = shape.spikes, shape.waves
+    spikes = shape.spikes
+    waves = shape.waves
     stages: list[Stage] = []
     for step in shape.steps or ():
         duration_ms = None if step.duration is None else round(step.duration.ms)

@@ -130,7 +130,8 @@ class LoadTestReconciler:
             load.status.ended = limit
             await self._write_status(load, "Finished", False, "Finished", f"the load ended {limit}")
             return None
-        namespace, system = load.metadata.namespace, load.spec.system
+        namespace = load.metadata.namespace
+        system = load.spec.system
         manifest = self._services.cache.get(system.kind, namespace, system.name)
         if manifest is None:
             message = (
@@ -157,20 +158,23 @@ class LoadTestReconciler:
         For a user's own code, first checks the files and copies the Secrets. Returns the seconds until the
         next pass.
         """
-        kube, namespace, tls, ca = self._services.kube, load.metadata.namespace, kind.clients.tls(system), ""
-        login, secrets = kind.clients.login(system), None
+        kube = self._services.kube
+        namespace = load.metadata.namespace
+        tls = kind.clients.tls(system)
+        ca = ""
+        login = kind.clients.login(system)
+        secrets = None
         speaks = kind.clients.speaks(system)
-        problem, reason = (
-            describe_protocol_mismatch(load.spec.client is not None, speaks == SPEAKS),
-            "WrongProtocol",
-        )
+        problem = describe_protocol_mismatch(load.spec.client is not None, speaks == SPEAKS)
+        reason = "WrongProtocol"
         if not problem and (user_code := load.spec.own_code) is not None:
             try:
                 await check_locustfile(kube, namespace, user_code, speaks)
                 ca = "" if tls is None else await read_ca_certificates(kube, namespace, tls)
                 secrets = await copy_secrets(kube, load, login)
             except CannotStart as error:
-                problem, reason = reword_for_field(str(error), load.spec.own_field), error.reason
+                problem = reword_for_field(str(error), load.spec.own_field)
+                reason = error.reason
         if problem:
             # Somebody may still create what is missing, but a Scenario's run must not wait for that.
             phase = "Failed" if SCENARIO in load.metadata.labels else "Waiting"
@@ -342,9 +346,12 @@ class LoadTestReconciler:
 
         The phase is Starting, or Failed if the problem is permanent and the load belongs to a Scenario.
         """
-        phase, reason, message = "Starting", "Starting", "the load's pod is starting"
+        phase = "Starting"
+        reason = "Starting"
+        message = "the load's pod is starting"
         if problem := find_pod_problem(pod):
-            reason, message = "PodCannotStart", f"the load's pod cannot start: {problem.message}"
+            reason = "PodCannotStart"
+            message = f"the load's pod cannot start: {problem.message}"
             is_permanent = (
                 problem.permanent_from is not None and problem.permanent_from <= self._services.clock.now()
             )

@@ -38,7 +38,8 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
     `system_login` is the Secret of the system's login, which applies if the load has no `clientAuth`. It must
     opt in like any other, because the system may be somebody else's. Raises CannotStart, KubeError.
     """
-    namespace, spec = load.metadata.namespace, load.spec
+    namespace = load.metadata.namespace
+    spec = load.spec
     user_code = spec.own_code
     sources = (user_code.secrets or []) if user_code else []
     login = system_login if spec.client_auth is None else spec.client_auth.secret_name

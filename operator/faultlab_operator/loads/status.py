@@ -72,7 +72,8 @@ def describe_load(status: LoadStatus) -> str:
     if status.shaped_by:
         message = f"{status.users} users, set by {status.shaped_by}"
     message = f"{message}; {status.phase}"
-    done, due = status.window.operations_per_second, status.offered_per_second
+    done = status.window.operations_per_second
+    due = status.offered_per_second
     if status.phase == "running" and due is not None and done < MIN_COMPLETED_SHARE * due:
         message = f"{message}, with {done:.0f} of the {due:.0f} operations/s that are due"
     if status.set_aside:
@@ -83,7 +84,8 @@ def describe_load(status: LoadStatus) -> str:
 
 def describe_image_problem(load: LoadTest, pod: Mapping[str, Any]) -> str:
     """Returns why the user's own image cannot run, or "" if it can or the load has none."""
-    user_code, field = load.spec.client or load.spec.locustfile, load.spec.own_field
+    user_code = load.spec.client or load.spec.locustfile
+    field = load.spec.own_field
     image = user_code and user_code.image
     if not image:
         return ""

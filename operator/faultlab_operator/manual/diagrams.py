@@ -34,7 +34,8 @@ def _render_sequence(lines: list[str]) -> str | None:
             left, right = sorted((lifelines[match[1]], lifelines[match[2] or match[1]]))
             cells.append(("box note", f"{row}/{left - 1}/auto/{right + 1}", match[3]))
         elif (match := _MESSAGE.fullmatch(line)) and {match[1], match[4]} <= {*lifelines}:
-            sender, receiver = lifelines[match[1]], lifelines[match[4]]
+            sender = lifelines[match[1]]
+            receiver = lifelines[match[4]]
             style = "arrow right" if sender < receiver else "arrow left"
             style += " dashed" if match[2] == "--" else ""
             style += " lost" if match[3] == "x" else ""

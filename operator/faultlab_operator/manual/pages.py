@@ -191,7 +191,8 @@ class Page:
 
     def _find_marks(self) -> Iterator[Mark]:
         """Yields the page's headings and explicit anchors in order, skipping code blocks."""
-        anchors, in_code = AnchorGenerator(), False
+        anchors = AnchorGenerator()
+        in_code = False
         for number, line in enumerate(self.text.splitlines()):
             if line.lstrip().startswith("```"):
                 in_code = not in_code

@@ -45,14 +45,16 @@ class ChangeDetector:
         """
         if _has_stale_term(self._last, status):
             return []
-        before, self._last = self._last, status
+        before = self._last
+        self._last = status
         started = _parse_time_or_none(status.started_at)
         restarted = (
             started is not None and self._started is not None and started > self._started + START_TOLERANCE
         )
         timed_changes: list[tuple[_Change, datetime]] = []
         if before is None or restarted:
-            self._started, self._next_id = started, 1
+            self._started = started
+            self._next_id = 1
             self._incarnation = format_time(started or now)
             if restarted:
                 description = "started again"
@@ -73,7 +75,8 @@ class ChangeDetector:
         self, status: MemberStatus, change: _Change, at: datetime, monotonic_ns: int
     ) -> MemberEvent:
         """Returns the event for a change, with the next id and the role, term and leader of the status."""
-        number, self._next_id = self._next_id, self._next_id + 1
+        number = self._next_id
+        self._next_id = self._next_id + 1
         return MemberEvent(
             id=number,
             member=status.member,

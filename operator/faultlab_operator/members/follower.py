@@ -168,7 +168,8 @@ class MemberFollower:
 
     def _update_view(self, view: MemberView) -> None:
         """Stores the new view, and calls `on_status` if reachability or an urgent field changed."""
-        before, self.view = self.view, view
+        before = self.view
+        self.view = view
         if _get_significant_fields(view) != _get_significant_fields(before):
             self._on_status()
 

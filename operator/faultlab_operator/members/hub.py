@@ -49,7 +49,8 @@ class _Cluster:
         """Stores the event for later subscribers, and now and then drops the old checkpoints."""
         now = datetime.now(UTC)
         if (now - self._thinned_at).total_seconds() >= KEEP_CHECKPOINTS_S:
-            since, self._thinned_at = format_time(self._thinned_at), now
+            since = format_time(self._thinned_at)
+            self._thinned_at = now
             kept = (old for old in self.events if old.weight != "checkpoint" or old.wall_time >= since)
             self.events = deque(kept, MAX_REMEMBERED_EVENTS)
         self.events.append(event)

@@ -79,7 +79,8 @@ class _ReplyParser:
         header = _HEADER.fullmatch(self._line)
         if header is None or nesting > _MAX_NESTING:
             raise InvalidReply(_NOT_RESP, self._line)
-        kind, number = header[1], int(header[2])
+        kind = header[1]
+        number = int(header[2])
         if kind == ":":
             return number
         if number < 0:

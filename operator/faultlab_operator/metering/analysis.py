@@ -148,7 +148,9 @@ class TrafficAnalysis:
         Each stream is the messages of one shape in one flow. Traffic with the pod's node may belong to an
         affected link, so it is yielded as `unclear`, unless it is background traffic.
         """
-        span, links, ports = self._spans[fault.name], _get_links(fault), _get_ports(fault)
+        span = self._spans[fault.name]
+        links = _get_links(fault)
+        ports = _get_ports(fault)
         present = self._find_measured_members(span)
         external = AddressSet.of(fault.external_networks) - AddressSet.of(fault.exempt_networks)
         for name in _get_target_pods(fault) & present.keys():
@@ -169,7 +171,8 @@ class TrafficAnalysis:
     def _count_pod_traffic(self, fault: FaultRecord) -> tuple[PodTraffic, ...]:
         """Returns each measured pod's messages before and during the fault, and share of its group."""
         span = self._spans[fault.name]
-        present, targets = self._find_measured_members(span), _get_target_pods(fault)
+        present = self._find_measured_members(span)
+        targets = _get_target_pods(fault)
         counts = {
             name: _count_messages(
                 self._streams.iter_streams(trace, span), self._streams.compute_spans(trace, span).loaded, span
@@ -182,7 +185,8 @@ class TrafficAnalysis:
             useful_by_group[trace.pod.group] += useful[name]
         figures: list[PodTraffic] = []
         for name in sorted(present, key=lambda name: (present[name].pod.group, len(name), name)):
-            group, pod_counts = present[name].pod.group, counts[name]
+            group = present[name].pod.group
+            pod_counts = counts[name]
             share = round(useful[name] / useful_by_group[group], 6) if useful_by_group[group] else None
             work = (pod_counts["before"], pod_counts["during"])
             figures.append(

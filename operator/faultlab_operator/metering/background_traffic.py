@@ -170,7 +170,8 @@ def count_opened_connections(flow: Flow, span: Span) -> int:
 
 def _began_with_the_load(series: Series, times: RunSpans) -> bool:
     """Returns whether the first message came too late for a series that had been running all along."""
-    gap_s, first_s = _median_gap_s(series), series.times_s[0]
+    gap_s = _median_gap_s(series)
+    first_s = series.times_s[0]
     if gap_s is None or first_s <= times.loaded.start_s or len(series.list_growth_times(times.loaded)) < 3:
         return False
     return first_s - times.before.start_s > 1.5 * gap_s + 0.5

@@ -79,8 +79,10 @@ def _are_frequent(streams: list[Stream], times: RunSpans) -> bool:
     for stream in streams:
         growth_times += stream.series.list_growth_times(times.loaded)
     # A request and its response may fall into neighbouring readings, so those count once.
-    count, last_s = 0, -math.inf
+    count = 0
+    last_s = -math.inf
     for time_s in sorted(growth_times):
         if time_s - last_s >= MIN_SPAN_S:
-            count, last_s = count + 1, time_s
+            count = count + 1
+            last_s = time_s
     return count >= max(MIN_WORK_READINGS, times.loaded.length_s / MAX_WORK_GAP_S)

@@ -119,7 +119,8 @@ class Streams:
 
     def _classify_flow(self, trace: Trace, key: FlowKey, fault: Span) -> dict[Shape, TrafficClass]:
         """Classifies each shape of message that a flow carried under load as work, background or unclear."""
-        flow, times = trace.flows[key], self.compute_spans(trace, fault)
+        flow = trace.flows[key]
+        times = self.compute_spans(trace, fault)
         # Attempts to connect only say something if nothing else passed: a dead pod gets many.
         has_payload = any(shape.size != CONNECT and flow[shape].times_s[0] <= fault.end_s for shape in flow)
         shapes = [shape for shape in flow if flow[shape].count(times.loaded)]
@@ -137,7 +138,8 @@ class Streams:
 
     def _classify_shape(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> TrafficClass:
         """Returns whether a flow's messages of one shape are work, background traffic or unclear."""
-        series, times = trace.flows[key][shape], self.compute_spans(trace, fault)
+        series = trace.flows[key][shape]
+        times = self.compute_spans(trace, fault)
         if shape.size == OTHER_SIZE:  # Background traffic repeats itself, and has few sizes.
             return "unclear" if key.address == NODE else "work"
         if shape.size == SCRAPE:  # Their period may be longer than the run.
@@ -157,11 +159,9 @@ class Streams:
         """
         if not self._probes_per_s or self.load is None:
             return False
-        span, client, opened = (
-            Span(self.load.start_s, times.calm.end_s),
-            self._get_client_group(trace, key),
-            0,
-        )
+        span = Span(self.load.start_s, times.calm.end_s)
+        client = self._get_client_group(trace, key)
+        opened = 0
         for other in self.members:
             for other_key, flow in other.flows.items():
                 if (

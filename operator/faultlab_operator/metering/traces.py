@@ -118,7 +118,8 @@ class Traces:
             for address in pod.addresses:
                 self._pod_at[address] = pod
         for pod in tracked:
-            reading, trace = readings.get(pod.name), self.by_uid.get(pod.uid)
+            reading = readings.get(pod.name)
+            trace = self.by_uid.get(pod.uid)
             if trace is not None and (reading is None or reading.is_first or reading.is_sample):
                 # A response that was lost took its counts with it.
                 trace.gaps.add(trace.until_s, 1)

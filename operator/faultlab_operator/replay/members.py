@@ -145,7 +145,8 @@ class MemberTracker:
             if member in views and from_ms <= at_ms and (until_ms is None or at_ms < until_ms):
                 views[member] = msgspec.structs.replace(views[member], reachable=False)
         kind, namespace, system_name = self._ids[name].split("/")
-        key, placements = Key(kind, namespace, system_name), self._placements[name]
+        key = Key(kind, namespace, system_name)
+        placements = self._placements[name]
         document = build_system_document(
             key, at_ms, views, placements, ready=False, workloads=self._workloads
         )
@@ -186,7 +187,8 @@ def _apply_event_to_view(view: MemberView, event: RunEvent, has_leader_role: boo
     status = view.status
     if status is None or event.type == "Started":
         status = MemberStatus(system="", member=view.name, ready=not has_leader_role)
-    role, leader = event.role or status.role, status.leader
+    role = event.role or status.role
+    leader = status.leader
     # A user's client reports only who leads, so these roles must not outlast the view that they came from.
     changes_leader = event.type in ("RoleChanged", "LeaderLost", "LeaderKnown") or is_election(event)
     if changes_leader and event.role is None and role in ("leader", "follower"):
@@ -196,11 +198,13 @@ def _apply_event_to_view(view: MemberView, event: RunEvent, has_leader_role: boo
     elif event.type == "LeaderLost":
         leader = None
     elif event.type == "LeaderKnown":
-        leader, role = event.leader, role or "follower"
+        leader = event.leader
+        role = role or "follower"
     elif event.type == "Follows":  # of hosted protocols, whose members keep their roles
         leader = event.leader
     elif is_election(event):
-        leader, role = event.leader or view.name, role or "leader"
+        leader = event.leader or view.name
+        role = role or "leader"
     campaign = facts_of(event, Campaign)
     # A pre-vote asks about the next term without entering it.
     is_pre_vote = campaign is not None and campaign.kind == "preVote"

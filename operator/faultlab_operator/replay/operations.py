@@ -64,7 +64,8 @@ def load_ticks(
     """
     if not is_long(path):
         return compute_ticks(path, since_ms, load, system, requests)
-    file, source = path.with_name(CACHE_FILE), _build_cache_key(path, since_ms, load, system)
+    file = path.with_name(CACHE_FILE)
+    source = _build_cache_key(path, since_ms, load, system)
     with suppress(OSError, msgspec.DecodeError, *DECOMPRESSION_ERRORS):
         cache = decode_stored(gzip.decompress(file.read_bytes()), _TickCache)
         if cache.source == source:
@@ -78,10 +79,8 @@ def read_events_and_cache_ticks(
     path: Path, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
 ) -> Iterator[Event]:
     """Yields a history's events. Once all are consumed, it saves their ticks for `load_ticks`."""
-    source, ticker = (
-        _build_cache_key(path, since_ms, load, system),
-        _TickBuilder(since_ms, load, system, requests),
-    )
+    source = _build_cache_key(path, since_ms, load, system)
+    ticker = _TickBuilder(since_ms, load, system, requests)
 
     def iter_batches() -> Iterator[list[Event]]:
         documents: list[Tick | Holds] = []
@@ -129,7 +128,10 @@ class _TickBuilder:
     def __init__(
         self, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None
     ) -> None:
-        self._since_ms, self._load, self._system, self._requests = since_ms, load, system, requests
+        self._since_ms = since_ms
+        self._load = load
+        self._system = system
+        self._requests = requests
         self._due: dict[int | str, int] = {}
         self._held: dict[tuple[str, str], Hold] = {}
         self._last_emitted: tuple[Hold, ...] = ()
@@ -138,10 +140,13 @@ class _TickBuilder:
 
     def advance(self, events: Iterable[Event]) -> Iterator[Tick | Holds]:
         """Counts the events, and yields the ticks that end before the last, and the changes of holder."""
-        due, requests, system = self._due, self._requests, self._system
+        due = self._due
+        requests = self._requests
+        system = self._system
         end_ns = (self._end_ms - self._since_ms) * NS_PER_MS
         for event in events:
-            process, now = event.process, event.time
+            process = event.process
+            now = event.time
             if process == NEMESIS:
                 continue
             while now >= end_ns:
@@ -176,7 +181,8 @@ class _TickBuilder:
         if self._system is not None and self._last_emitted != tuple(self._held.values()):
             self._last_emitted = tuple(self._held.values())
             yield Holds(end_ms, self._system, self._last_emitted)
-        self._counts, self._end_ms = _TickCounts(), end_ms + TICK_MS
+        self._counts = _TickCounts()
+        self._end_ms = end_ms + TICK_MS
 
 
 def _update_tenures(held: dict[tuple[str, str], Hold], event: Event, since_ms: int) -> None:

@@ -117,7 +117,8 @@ def _keep_last_changes(changes: list[Change]) -> Iterator[Change]:
 
 def _iter_run_documents(run: RecordedRun) -> Iterator[Run]:
     """Yields the run's document at the start of each phase, and a last one with the verdict, if any."""
-    record, verdict = run.record, run.verdict
+    record = run.record
+    verdict = run.verdict
     spans = tuple(
         PhaseSpan(phase.name, parse_unix_ms(phase.started_at) or 0, parse_unix_ms(phase.ended_at))
         for phase in record.phases
@@ -221,7 +222,8 @@ def iter_fault_documents(run: RecordedRun, fault: FaultRecord) -> Iterator[Fault
     """Yields a document for each step of the fault's life, or a single one if it never began."""
     parsed = parse_fault(_rebuild_fault_manifest(run.record, fault))
     document = _build_base_fault_document(run, fault, parsed)
-    began_ms, injected_ms = parse_unix_ms(fault.onset), parse_unix_ms(fault.injected_at) or 0
+    began_ms = parse_unix_ms(fault.onset)
+    injected_ms = parse_unix_ms(fault.injected_at) or 0
     if began_ms is None:
         yield document
         return
@@ -302,7 +304,8 @@ def iter_marks(run: RecordedRun, *, everything: bool = False) -> Iterator[Mark]:
         ) or event.type == "PhaseChanged"
         if event.weight == "checkpoint" or (has_document and not everything):
             continue
-        subject, is_member = event.subject or "", event.source == "member"
+        subject = event.subject or ""
+        is_member = event.source == "member"
         source_id = _get_load_id(run) if event.source == "load" else run.directory.name
         system = SYSTEMS.get(system_by_member.get(subject, "").partition("/")[0]) if is_member else None
         yield Mark(
@@ -342,7 +345,8 @@ def read_history_for_replay(directory: Path) -> Iterator[Event]:
     `build_replay`. Nothing is saved if the load never started.
     """
     run = RecordedRun(directory)
-    path, since_ms = directory / HISTORY_FILE, parse_unix_ms(run.record.load_started_at)
+    path = directory / HISTORY_FILE
+    since_ms = parse_unix_ms(run.record.load_started_at)
     if since_ms is None:
         return read_events(path)
     return read_events_and_cache_ticks(
@@ -362,7 +366,8 @@ def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator
 
     A damaged history ends them with a mark that says so, and a missing one yields nothing.
     """
-    path, since_ms = run.directory / HISTORY_FILE, parse_unix_ms(run.record.load_started_at)
+    path = run.directory / HISTORY_FILE
+    since_ms = parse_unix_ms(run.record.load_started_at)
     if since_ms is None or not path.exists():
         return
     load = _get_load_id(run)

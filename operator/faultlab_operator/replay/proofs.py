@@ -167,7 +167,8 @@ def _prove_cycle(check: CheckRecord, evidence: Mapping[str, Any], since_ms: int)
 
 def _prove_two_holders(check: CheckRecord, evidence: Mapping[str, Any], since_ms: int) -> Proof:
     """Returns the proof that two clients held a lock at once, with a bar for each tenure."""
-    holders, bars = evidence["holders"], []
+    holders = evidence["holders"]
+    bars = []
     for number, tenure in enumerate(holders):
         pod, client = parse_tenure_owner(tenure["hold"])
         action = "held the lock until its lease ran out" if tenure["expired"] else "held the lock"
@@ -304,7 +305,8 @@ def _to_bar(operation: Operation, since_ms: int, *, with_key: bool = False) -> O
 
 def _describe_action(operation: Operation) -> str:
     """Describes what an operation did, in the past tense: `wrote 5`, `changed 1 to 2`."""
-    value, result = format_value(operation.value, function=operation.f), format_value(operation.result)
+    value = format_value(operation.value, function=operation.f)
+    result = format_value(operation.result)
     if operation.f in ("read", "get"):
         return f"read {result}"
     if operation.f == "cas" and isinstance(operation.value, list) and len(operation.value) == 2:

@@ -39,7 +39,8 @@ def draw_call_graph(workloads: Sequence[Part], links: Mapping[Call, Part]) -> Ma
         left, right = sorted((columns[name], name) for name in call)
         routes[call] = [left, *((column, call) for column in range(left[0] + 1, right[0])), right]
     heights = _assign_heights(columns, list(routes.values()))
-    shapes, marks = [], []
+    shapes = []
+    marks = []
     for call, route in routes.items():
         # A link that closes a cycle runs below the one in the other direction.
         is_backward = route[0][1] != call[0]
@@ -55,7 +56,8 @@ def draw_call_graph(workloads: Sequence[Part], links: Mapping[Call, Part]) -> Ma
         marks += _draw_marks(workload, x + _BOX_WIDTH - 8, y - 25)
     width = max(columns.values()) * (_BOX_WIDTH + _GAP) + _BOX_WIDTH + 12
     top = min(heights.values()) - 40
-    box, size = f"-6 {top} {width} {-2 * top}", f"max-width: {width}px; min-width: {width * 2 // 3}px"
+    box = f"-6 {top} {width} {-2 * top}"
+    size = f"max-width: {width}px; min-width: {width * 2 // 3}px"
     return element("svg", *shapes, *marks, class_="calls", viewBox=box, style=size)
 
 
@@ -110,7 +112,8 @@ def _draw_link(link: Part, points: Sequence[tuple[float, float]], *, is_backward
 
 def _draw_workload(workload: Part, x: float, y: float) -> Markup:
     """Returns a box whose left edge has its middle at the point."""
-    name, middle = workload.name, x + _BOX_WIDTH / 2
+    name = workload.name
+    middle = x + _BOX_WIDTH / 2
     # The names of one Helm release differ at their ends.
     label = name if len(name) <= _MAX_LABEL_LENGTH else f"…{name[1 - _MAX_LABEL_LENGTH :]}"
     return element(

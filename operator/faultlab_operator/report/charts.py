@@ -77,7 +77,8 @@ def draw_lanes(
         body.append(element("text", member, class_="tick", x=time_axis.left - 8, y=y + 17, text_anchor="end"))
         body += _draw_lane(time_axis, stretches, y, colours)
         for start_s, end_s in cut_off.get(member, ()):
-            x1, x2 = time_axis.x(max(start_s, time_axis.start_s)), time_axis.x(min(end_s, time_axis.end_s))
+            x1 = time_axis.x(max(start_s, time_axis.start_s))
+            x2 = time_axis.x(min(end_s, time_axis.end_s))
             if x2 > x1:
                 body.append(
                     element("rect", class_="cut-off", x=x1, y=y + 3, width=x2 - x1, height=LANE_HEIGHT - 6)
@@ -113,7 +114,8 @@ def _draw_lane(
     labels: list[Markup] = []
     drawn_to = 0.0
     for stretch in stretches:
-        x1, x2 = time_axis.x(stretch.start_s), time_axis.x(stretch.end_s)
+        x1 = time_axis.x(stretch.start_s)
+        x2 = time_axis.x(stretch.end_s)
         if x2 < drawn_to + 1:
             continue
         drawn_to = x2

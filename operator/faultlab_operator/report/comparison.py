@@ -125,7 +125,8 @@ def _list_component_outcomes(verdict: VerdictDocument) -> dict[str, str]:
 
 def _format_general_numbers(judged: JudgedRun) -> dict[str, str]:
     """Returns the run's general numbers as text, by label. Those that were not measured are left out."""
-    verdict, operations = judged.verdict, judged.verdict.operations
+    verdict = judged.verdict
+    operations = judged.verdict.operations
     if verdict.service is not None:
         return {} if verdict.service.recovered is None else {"recovery": format_recovery(verdict.service)}
     texts: dict[str, str] = {}

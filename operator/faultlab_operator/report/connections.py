@@ -28,7 +28,8 @@ def render_connection_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     """Renders the charts of new connections and of ready endpoints. Empty if neither was recorded."""
     connections = NewConnections(run)
     visible = [Window(round(time_axis.start_s * NS_PER_S), round(time_axis.end_s * NS_PER_S))]
-    attempts, levels = connections.select_attempts(visible), list(connections.endpoints.clip_to(visible))
+    attempts = connections.select_attempts(visible)
+    levels = list(connections.endpoints.clip_to(visible))
     return render(
         "connections.html",
         attempts=_draw_attempts(time_axis, attempts) if attempts else "",
@@ -53,7 +54,8 @@ def _draw_attempts(time_axis: TimeAxis, attempts: Sequence[ConnectionAttempt]) -
     y = LinearScale(0, HEADROOM, HEIGHT - BOTTOM, TOP)
     shapes: dict[str, list[str]] = {"gone": [], "role-1": [], "writes": []}
     for index, counts in columns.items():
-        start_s, bottom = time_axis.start_s + index * width_s, 0.0
+        start_s = time_axis.start_s + index * width_s
+        bottom = 0.0
         left, right = time_axis.x(start_s), time_axis.x(min(start_s + width_s, time_axis.end_s))
         for colour in (name for name in shapes if counts[name]):
             top = bottom + counts[colour] / counts.total()

@@ -40,7 +40,8 @@ def embed_replay(changes: Sequence[Change], proofs: Sequence[Proof], limit: int)
     if len(text) <= limit:
         return EmbeddedReplay(text)
     kept = [change for change in changes if not (isinstance(change, Mark) and change.weight == "detail")]
-    text, full_count = _pack(kept, proofs), len(kept)
+    text = _pack(kept, proofs)
+    full_count = len(kept)
     while len(text) > limit:
         kept = kept[: len(kept) * max(0, limit) * 9 // (len(text) * 10)]
         if len(kept) < MIN_CHANGES:

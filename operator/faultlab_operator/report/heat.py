@@ -131,7 +131,8 @@ def _draw_cells(
     cells: list[Markup] = []
     column = 0
     for level, run in groupby(levels):
-        begin, column = column, column + len(list(run))
+        begin = column
+        column = column + len(list(run))
         x1, x2 = (_to_x(heat.start_ns + edge * heat.column_ns, time_axis) for edge in (begin, column))
         if level is not None and x2 > x1:
             outline = f"M{x1:.1f} {y:.0f}H{x2:.1f}v{ROW_HEIGHT - 1}H{x1:.1f}z"

@@ -83,7 +83,8 @@ def build_log_table(findings: Diagnosis, events: Sequence[RunEvent]) -> LogTable
 
 def clip(text: str, max_bytes: int) -> Markup:
     """Escapes text for HTML. Drops the middle of a long one, since either end may name the exception."""
-    escaped, keep = escape(text), len(text) // 2
+    escaped = escape(text)
+    keep = len(text) // 2
     while keep and (size := len(escaped.encode())) > max_bytes:
         keep = keep * max_bytes // size
         escaped = escape(f"{text[:keep]}\n[… the rest is in logs.json …]\n{text[len(text) - keep :]}")
@@ -124,13 +125,15 @@ def _fold_repetitions(records: Sequence[LogRecord], fault_times_ns: Sequence[int
     """
     similar: dict[object, list[Row]] = {}
     for record in records:
-        message, period = record.message, bisect_right(fault_times_ns, record.time_ns)
+        message = record.message
+        period = bisect_right(fault_times_ns, record.time_ns)
         rows = similar.setdefault((id(record.log), period, record.pattern, message.frame), [])
         if len(rows) == MAX_REPETITIONS:
             rows[-1].repeats += 1
             rows[-1].until_ns = record.time_ns
             continue
-        source, summary = _format_source(record.log), message.text if "\n" in record.text else ""
+        source = _format_source(record.log)
+        summary = message.text if "\n" in record.text else ""
         rows.append(
             Row(
                 record.time_ns,

@@ -147,9 +147,11 @@ def _draw_load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -
     """Returns the template's variables for the charts of throughput, latency, faults and connections."""
     if run.record.is_request_load:
         requests = RequestCharts(run)
-        throughput, latency = requests.draw_requests(time_axis), requests.draw_latency(time_axis)
+        throughput = requests.draw_requests(time_axis)
+        latency = requests.draw_latency(time_axis)
     else:
-        throughput, latency = charts.draw_throughput(time_axis, buckets), Markup()
+        throughput = charts.draw_throughput(time_axis, buckets)
+        latency = Markup()
     return {
         "of_requests": run.record.is_request_load,
         "has_lost_writes": bool(run.missing_writes),

@@ -143,7 +143,8 @@ def build_workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[t
 
 def build_replacement_rows(fault: FaultRecord) -> list[tuple[str, str, str]]:
     """Returns a row for each workload whose pods the fault replaced: what became of the old and the new."""
-    replacement, began = fault.replacement, fault.onset
+    replacement = fault.replacement
+    began = fault.onset
     if replacement is None or began is None:
         return []
     rows: list[tuple[str, str, str]] = []

@@ -71,17 +71,21 @@ def render_faults(records: Sequence[FaultRecord], run: RunRecord, events: Sequen
 
 def _list_stages(record: FaultRecord, members: int) -> list[tuple[str, str, str, str]]:
     """Returns (name, time of day, time since the onset, meaning) for each stage of a fault."""
-    observed, verified = "its effect was measured on its targets", "no effect remained"
+    observed = "its effect was measured on its targets"
+    verified = "no effect remained"
     if record.cut_edges:
         observed = "probes failed on the cut links and passed on the others"
         verified = "probes passed everywhere again"
     if record.cut_edges and members > MAX_FULLY_PROBED:
         observed = "probes to and from each pod failed on cut links and passed on others"
         verified = "the same probes passed"
-    injected, healed = "the agents confirmed it", "the agents removed it"
+    injected = "the agents confirmed it"
+    healed = "the agents removed it"
     if record.replacement is not None:
-        injected, healed = "the API server answered the request", "the lab stopped waiting for new pods"
-        observed, verified = "old pods were gone", "the new pods were Ready"
+        injected = "the API server answered the request"
+        healed = "the lab stopped waiting for new pods"
+        observed = "old pods were gone"
+        verified = "the new pods were Ready"
         if record.replacement.refused:
             observed = "each pod was gone, or its budget had refused"
     steps = [

@@ -35,7 +35,8 @@ class RequestCharts:
 
     def __init__(self, run: RecordedRun) -> None:
         self._columns: list[_Column] = []
-        self._start_ns, self._width_ns = 0, NS_PER_S
+        self._start_ns = 0
+        self._width_ns = NS_PER_S
         if not run.operations:
             return
         timeline = Timeline(run, find_fault_windows(run.record), read_load_changes(run.history))

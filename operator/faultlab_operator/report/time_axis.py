@@ -11,7 +11,10 @@ from faultlab_operator.report.svg import LinearScale, compute_ticks, element
 from faultlab_operator.report.templating import render
 
 WIDTH = 1120
-LEFT, RIGHT, TOP, BOTTOM = 64, 18, 30, 34
+LEFT = 64
+RIGHT = 18
+TOP = 30
+BOTTOM = 34
 LABEL_ROWS = 5
 LETTER_WIDTH = 7.6
 """About the width of a bold letter in pixels."""

@@ -247,7 +247,8 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     def get_system_spec(self, system: str) -> dict[str, Any]:
         """Returns the system's spec as it ran, or an empty dict if the record does not have it."""
-        name, kind = system.rpartition("/")[2], self.kinds_of_systems.get(system, "")
+        name = system.rpartition("/")[2]
+        kind = self.kinds_of_systems.get(system, "")
         for manifest in self.spec.get("systems") or ():
             if (manifest.get("metadata") or {}).get("name") == name and kind in ("", manifest.get("kind")):
                 return manifest.get("spec") or {}
@@ -336,7 +337,8 @@ def mask_secrets(record: RunRecord, secrets: ManifestSecrets, masker: Masker | N
 
 def _mask_fault_secrets(fault: FaultRecord, secrets: ManifestSecrets, masker: Masker) -> FaultRecord:
     """Returns a copy of the record with secrets masked in its spec and in the texts that quote paths."""
-    replace, mask = msgspec.structs.replace, masker.mask
+    replace = msgspec.structs.replace
+    mask = masker.mask
     fault = replace(fault, spec=secrets.mask(fault.spec))
     if fault.http is not None or "path" in fault.spec:
         fault = replace(fault, does=mask(fault.does))  # It has the path that was matched.

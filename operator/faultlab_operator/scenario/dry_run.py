@@ -74,7 +74,8 @@ async def find_refusals(services: Services, scenario: Scenario, seed: int) -> tu
 
 async def _describe_masked_values(services: Services, scenario: Scenario) -> str:
     """Names the fields with a placeholder that none of the load's Secrets replaces, or returns ""."""
-    load, supplied = scenario.spec.load, None
+    load = scenario.spec.load
+    supplied = None
     if load is not None and (own_code := load.own_code) is not None and own_code.secrets:
         with suppress(CannotStart):  # The load reports what is wrong with a Secret.
             supplied = await list_supplied_variables(
@@ -88,16 +89,15 @@ def find_unsupported_expectations(scenario: Scenario, cache: Cache | None = None
 
     `cache` has the external systems.
     """
-    own, parts = get_own_systems(scenario), list[str]()
+    own = get_own_systems(scenario)
+    parts = list[str]()
     for key in get_all_systems(scenario):
         manifest = build_system_manifest(scenario, own[key]) if key in own else cache and cache.get(*key)
         with suppress(ValidationError):  # then the API server refuses it, and says more
             parts += SYSTEMS[key.kind].topology.parts(manifest) if manifest else ()
     kinds = [system.kind for system in get_all_systems(scenario)]
-    expect, has_load = (
-        [expectation.to_entry() for expectation in scenario.spec.expectations],
-        scenario.spec.load is not None,
-    )
+    expect = [expectation.to_entry() for expectation in scenario.spec.expectations]
+    has_load = scenario.spec.load is not None
     errors = expectations.find_expectation_errors(expect, kinds, parts, has_load=has_load)
     errors += find_client_errors(scenario.spec, _get_spec_under_load(scenario, cache))
     errors += find_period_errors(expect, len(scenario.spec.timeline))
@@ -106,7 +106,8 @@ def find_unsupported_expectations(scenario: Scenario, cache: Cache | None = None
 
 def _get_spec_under_load(scenario: Scenario, cache: Cache | None) -> Mapping[str, Any] | None:
     """Returns the spec of the system under load, from the scenario or else the cache; None if unknown."""
-    key, own = get_loaded_system(scenario), get_own_systems(scenario)
+    key = get_loaded_system(scenario)
+    own = get_own_systems(scenario)
     if key in own:
         return own[key].spec.wire()
     system = cache.get(*key) if cache is not None and key is not None else None
@@ -136,7 +137,8 @@ def find_hit_by_errors(scenario: Scenario) -> list[str]:
 
 def _find_nemesis_errors(scenario: Scenario, cache: Cache) -> list[str]:
     """Returns why the nemesis cannot target the system under load; nothing if the system is unknown."""
-    key, own = get_loaded_system(scenario), get_own_systems(scenario)
+    key = get_loaded_system(scenario)
+    own = get_own_systems(scenario)
     if scenario.spec.nemesis is None or key is None:
         return []
     system = build_system_manifest(scenario, own[key]) if key in own else cache.get(*key)

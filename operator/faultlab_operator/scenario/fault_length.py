@@ -30,7 +30,9 @@ def choose_extended_duration(
     spec: ScenarioSpec, entry: TimelineEntry, observed: Observation
 ) -> Duration | None:
     """Returns a longer duration for the entry's fault; None if the fault keeps the one that was written."""
-    written, limit, rate = entry.fault.spec.duration, entry.extend_up_to, _estimate_rate(spec, observed)
+    written = entry.fault.spec.duration
+    limit = entry.extend_up_to
+    rate = _estimate_rate(spec, observed)
     if written is None or limit is None or not rate or _has_fixed_end(spec, entry):
         return None
     needed_s = ceil(EXTENSION_MARGIN * get_needed_operations(spec, observed.load) / rate)
@@ -62,12 +64,14 @@ def collect_extensions_s(scenario: str, spec: ScenarioSpec, observed: Observatio
 
 def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) -> str:
     """Returns a warning if the timeline's fault `index` is likely to meet too few operations; else empty."""
-    entry, rate = spec.timeline[index], _estimate_rate(spec, observed)
+    entry = spec.timeline[index]
+    rate = _estimate_rate(spec, observed)
     duration = choose_extended_duration(spec, entry, observed) or entry.fault.spec.duration
     # The duration of a fault that replaces pods does not say how long it lasts.
     if duration is None or not rate or entry.drawn or FAULTS[entry.fault.kind].replaces:
         return ""
-    needed, expected = get_needed_operations(spec, observed.load), int(rate * duration.seconds)
+    needed = get_needed_operations(spec, observed.load)
+    expected = int(rate * duration.seconds)
     if expected >= WARNING_MARGIN * needed:
         return ""
     enough_s = min(ceil(EXTENSION_MARGIN * needed / rate), int(MAX_EXTENDED.seconds))

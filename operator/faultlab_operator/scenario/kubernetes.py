@@ -103,8 +103,11 @@ class KubernetesEnvironment:
 
         Also starts and stops the run's hooks and samplers according to the phase.
         """
-        scenario, cache, run = self._scenario, self._services.cache, self._run
-        name, load = get_load_name(scenario), self._observe_load()
+        scenario = self._scenario
+        cache = self._services.cache
+        run = self._run
+        name = get_load_name(scenario)
+        load = self._observe_load()
         run.note_load(name, load.status)
         run.collector.refresh(scenario)
         # An operator that takes over later has missed some traffic, and must not call a pod idle.
@@ -195,7 +198,8 @@ class KubernetesEnvironment:
                 offer = LoadOffer(begin=True)
                 await self._services.loads.offer(self._namespace, get_load_name(self._scenario), offer)
             case CreateFault(index, name, begins_at, duration):
-                system, left_out = self._run.recovered_system, self._run.left_out
+                system = self._run.recovered_system
+                left_out = self._run.left_out
                 manifest = build_fault_manifest(
                     self._scenario, index, name, self._seed, system, left_out, action.choose_hit
                 )
@@ -233,7 +237,9 @@ class KubernetesEnvironment:
         In the phase Healthy and during a rollout, adds what keeps it from being ready. In the phase Healthy,
         also adds alarms.
         """
-        cache, plain, status = self._services.cache, await self._poll_plain_objects(), self._scenario.status
+        cache = self._services.cache
+        plain = await self._poll_plain_objects()
+        status = self._scenario.status
         systems = observation.observe_systems(self._scenario, cache, plain)
         now = self._services.clock.now()
         for key, system in systems.items():
@@ -259,7 +265,8 @@ class KubernetesEnvironment:
 
         The result is `Observation.awaits_members`, and False for a service or while no load runs.
         """
-        key, progress = get_loaded_system(self._scenario), read_progress(self._scenario.status)
+        key = get_loaded_system(self._scenario)
+        progress = read_progress(self._scenario.status)
         if key is None or progress.phase not in _LOAD_PHASES or load.is_request_load:
             return False
         system = self._services.cache.get(*key)
@@ -298,7 +305,9 @@ class KubernetesEnvironment:
 
         Also updates which faults are impossible, and the nemesis's refusals.
         """
-        run, key, nemesis = self._run, get_loaded_system(self._scenario), self._scenario.spec.nemesis
+        run = self._run
+        key = get_loaded_system(self._scenario)
+        nemesis = self._scenario.spec.nemesis
         assert key is not None, "a nemesis without a load is refused"
         assert nemesis is not None
         views = await self._services.members.refresh(key)
@@ -417,17 +426,21 @@ class KubernetesEnvironment:
 
         Sets `history_refused` if the history cannot be stored.
         """
-        run, status, path = self._run, self.observed.load.status, self._run.directory / HISTORY_FILE
+        run = self._run
+        status = self.observed.load.status
+        path = self._run.directory / HISTORY_FILE
         settings = self._services.settings
         operations = 0 if status is None else status.ok + status.fail + status.info
-        max_bytes, timeout_s = get_max_history_bytes(settings), transfer_timeout_s(operations)
+        max_bytes = get_max_history_bytes(settings)
+        timeout_s = transfer_timeout_s(operations)
         size = operations * BYTES_PER_OPERATION
         await asyncio.to_thread(make_room, RunStore(settings.data_dir), settings, size)
         with contextlib.suppress(KubeError):
             run.kubernetes_version = await self._services.kube.get_version()
         await run.programs.query(run.collector.systems)
         # The history's own name is served, and says that it is complete.
-        masker, unmasked = run.masker, path.with_name(f"{HISTORY_FILE}.unmasked")
+        masker = run.masker
+        unmasked = path.with_name(f"{HISTORY_FILE}.unmasked")
         try:
             if self._scenario.spec.load is None:
                 size, start_ns = await run.writers.fetch(
@@ -435,7 +448,8 @@ class KubernetesEnvironment:
                 )
                 run.set_load_start(start_ns)
             else:
-                name, hub = get_load_name(self._scenario), self._services.loads
+                name = get_load_name(self._scenario)
+                hub = self._services.loads
                 size = await hub.fetch_history(
                     self._namespace, name, unmasked, timeout_s=timeout_s, max_bytes=max_bytes
                 )

@@ -27,7 +27,8 @@ ABOVE_MINIMUM: Final = 1.05
 
 def seems_behind(status: LoadStatus, late_ms: float) -> bool:
     """Returns whether the last second looks as if the machine did not keep up with the offered rate."""
-    offered, window = status.offered_per_second, status.window
+    offered = status.offered_per_second
+    window = status.window
     return offered is not None and _is_behind(
         offered, window.operations_per_second, window.p50_ms, status, late_ms
     )
@@ -38,7 +39,8 @@ def is_below_minimum(spec: ScenarioSpec, status: LoadStatus) -> bool:
 
     The judge takes the mean of the warm-up's last seconds, so one good second after bad ones is not enough.
     """
-    minimum, pace = spec.warm_up.minimum_operations_per_second, status.pace
+    minimum = spec.warm_up.minimum_operations_per_second
+    pace = status.pace
     if not minimum:
         return False
     if status.window.ok < minimum:
@@ -65,7 +67,8 @@ def lacks_baseline(status: LoadStatus, late_ms: float) -> bool:
 
 def choose_reduced_rate(spec: ScenarioSpec, status: LoadStatus, late_ms: float = LATE_MS) -> float | None:
     """Returns a lower rate that the machine should sustain. None if it keeps up, or that is not yet known."""
-    offered, pace = status.offered_per_second, status.pace
+    offered = status.offered_per_second
+    pace = status.pace
     if offered is None or pace is None or pace.seconds < MIN_MEASURED_S or not pace.operations_per_second:
         return None
     completed = pace.operations_per_second

@@ -68,7 +68,8 @@ def get_loaded_system(scenario: Scenario) -> Key | None:
 
 def loads_a_service(scenario: Scenario, cache: Cache | None) -> bool:
     """Returns whether the load sends requests to a service. `cache` has the external systems."""
-    load, key = scenario.spec.load, get_loaded_system(scenario)
+    load = scenario.spec.load
+    key = get_loaded_system(scenario)
     if load is None or key is None:
         return False
     if (own := get_own_systems(scenario).get(key)) is not None:
@@ -83,7 +84,8 @@ def list_history_writers(scenario: Scenario, cache: Cache) -> tuple[str, ...]:
         return ()
     pods: list[str] = []
     for key in get_all_systems(scenario):
-        obj, histories = cache.get(*key), SYSTEMS[key.kind].clients.histories
+        obj = cache.get(*key)
+        histories = SYSTEMS[key.kind].clients.histories
         if obj is not None and histories is not None:
             pods += histories(obj)
     return tuple(pods)
@@ -91,7 +93,8 @@ def list_history_writers(scenario: Scenario, cache: Cache) -> tuple[str, ...]:
 
 def find_unrecorded_systems(scenario: Scenario, cache: Cache) -> list[str]:
     """Returns an error for each system whose own clients should supply the run's history, but keep none."""
-    own, errors = get_own_systems(scenario), list[str]()
+    own = get_own_systems(scenario)
+    errors = list[str]()
     for key in get_all_systems(scenario):
         spec = own[key].spec.wire() if key in own else (cache.get(*key) or {}).get("spec") or {}
         if SYSTEMS[key.kind].clients.histories is not None and spec.get("record") is False:
@@ -174,7 +177,8 @@ def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:
     Adds as many as fit into one variable.
     """
     systems = [system.wire() for system in scenario.spec.systems]
-    secrets, fitting = ManifestSecrets(systems), list[str]()
+    secrets = ManifestSecrets(systems)
+    fitting = list[str]()
     for value in secrets.values[:MAX_SYSTEM_SECRETS]:
         if secrets.masker.mask(value) != value and len(json.dumps([*fitting, value])) <= MAX_VALUE_LENGTH:
             fitting.append(value)
@@ -205,8 +209,10 @@ def list_fault_keys(scenario: Scenario) -> list[Key]:
 
     A drawn fault may be of any of the nemesis's kinds, since those that a node cannot do are replaced.
     """
-    metadata, planned = scenario.metadata, plan_faults(scenario.spec, scenario.status.seed or 0)
-    drawable, nemesis = list_nemesis_faults(), scenario.spec.nemesis
+    metadata = scenario.metadata
+    planned = plan_faults(scenario.spec, scenario.status.seed or 0)
+    drawable = list_nemesis_faults()
+    nemesis = scenario.spec.nemesis
     kinds_in_shapes: set[str] = set()
     for name in nemesis.faults if nemesis else ():
         kinds_in_shapes.update(step.kind for step in outline_steps(drawable[name]))
@@ -244,7 +250,8 @@ def build_fault_manifest(
         spec.pop("repeat", None)  # Each round is a resource of its own.
         if fault.after is not None and "seed" in spec:
             spec["seed"] = (spec["seed"] + index) % 2**53
-    loaded, all_systems = get_loaded_system(scenario), get_all_systems(scenario)
+    loaded = get_loaded_system(scenario)
+    all_systems = get_all_systems(scenario)
     target = all_systems[0] if loaded is None and len(all_systems) == 1 else loaded
     if target is not None:
         spec.setdefault("selector", {"system": {"kind": target.kind, "name": target.name}})

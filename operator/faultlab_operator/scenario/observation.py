@@ -82,7 +82,8 @@ def observe_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) ->
     if obj is None or owner == "leftover":
         return ObservedLoad(foreign=describe_rival_run(scenario, cache, None))
     resource = obj.get("status") or {}
-    failed, ready = "", get_condition(obj, "Ready")
+    failed = ""
+    ready = get_condition(obj, "Ready")
     if resource.get("phase") == "Failed":
         failed = ready.get("message") or "see the load pod's log"
     elif status is not None and status.phase == "failed":
@@ -180,7 +181,8 @@ def _list_hit_members(fault: FaultResource) -> tuple[str, ...]:
 
 def _describe_interruption(fault: FaultResource) -> str:
     """Returns why the fault was not in effect for all of its time, or an empty string."""
-    name, status = fault.metadata.name, fault.status
+    name = fault.metadata.name
+    status = fault.status
     if status.is_true("Interrupted"):
         return f"{name} was interrupted: {status.condition('Interrupted').message}"
     if status.is_false("EffectObserved") and status.observed_at:
@@ -191,7 +193,8 @@ def _describe_interruption(fault: FaultResource) -> str:
 
 def _build_record(fault: FaultResource) -> FaultRecord:
     """Copies what the judge needs from a fault's spec and status into a record."""
-    status, action = fault.status, getattr(fault.spec, "action", None)
+    status = fault.status
+    action = getattr(fault.spec, "action", None)
     return FaultRecord(
         name=fault.metadata.name,
         kind=fault.kind_name,

@@ -77,7 +77,8 @@ def _is_silent(load: Mapping[str, Any]) -> bool:
 
 def _find_cause(scenario: Scenario, cache: Cache, other_spec: Mapping[str, Any]) -> str:
     """Returns a clause on why the verdict may depend on a load with this spec; empty if it cannot."""
-    key, load = get_loaded_system(scenario), scenario.spec.load
+    key = get_loaded_system(scenario)
+    load = scenario.spec.load
     assert key is not None
     assert load is not None
     if load.own_code is not None or "locustfile" in other_spec or "client" in other_spec:

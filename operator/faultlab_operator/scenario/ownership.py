@@ -49,7 +49,8 @@ def is_busy(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> bool:
 
 def describe_name_conflict(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> str:
     """Says why the scenario cannot use this object's name, and what to do about it."""
-    kind, name = obj["kind"], obj["metadata"]["name"]
+    kind = obj["kind"]
+    name = obj["metadata"]["name"]
     owner = next(iter(list_scenario_owners(obj)), None)
     if owner is None:
         taken = f"{kind} {name} exists already and does not belong to a scenario"

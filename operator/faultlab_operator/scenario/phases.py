@@ -197,7 +197,9 @@ class _Context:
 
 def _plan_break_off(context: _Context) -> Step | None:
     """Returns the step to Heal if the run cannot go on to further faults, or None if it can."""
-    spec, progress, observed = context.spec, context.progress, context.observed
+    spec = context.spec
+    progress = context.progress
+    observed = context.observed
     if _has_timed_out(context):
         return context.break_off(explain_timeout(spec, progress.phase, observed))
     if observed.load.failed:
@@ -320,7 +322,8 @@ def _plan_running_warm_up(context: _Context, status: LoadStatus) -> Step:
 
     Whether it was fast enough in the end is judged from the history.
     """
-    load, spec = context.observed.load, context.spec
+    load = context.observed.load
+    spec = context.spec
     left_s = _warm_up_left_s(spec, status)
     may_extend = -left_s < WARM_UP_TIMEOUT_S
     if load.is_request_load:
@@ -487,7 +490,8 @@ def _plan_nemesis(context: _Context, planned: Sequence[ScriptedFault | DrawnFaul
 
     Breaks the run off if a fault is refused, a heal is not verified or the system does not recover in time.
     """
-    observed, index = context.observed, len(context.observed.faults)
+    observed = context.observed
+    index = len(context.observed.faults)
     if observed.refusals:
         return context.break_off(observed.refusals[0])
     for name, fault in observed.faults.items():
@@ -497,7 +501,8 @@ def _plan_nemesis(context: _Context, planned: Sequence[ScriptedFault | DrawnFaul
             return context.break_off(f"the nemesis stopped, because the heal of {name} was not verified")
     if index < len(planned) and isinstance(drawn := planned[index], DrawnFault) and drawn.follows:
         return _plan_following_fault(context, index, drawn)
-    rested_s, is_last = _time_since_heal_s(context, range(index)), index >= len(planned)
+    rested_s = _time_since_heal_s(context, range(index))
+    is_last = index >= len(planned)
     if rested_s is None:
         return context.wait()
     due_in = (0.0 if is_last else planned[index].rest_ms / 1000) - rested_s
@@ -550,7 +555,8 @@ def _recalibrate(context: _Context, elapsed_s: float) -> Step | None:
     The seconds before that fault are the run's baseline. A shape and changes keep their own schedule, so a
     scenario with either is not delayed.
     """
-    spec, status = context.spec, context.observed.load.status
+    spec = context.spec
+    status = context.observed.load.status
     if (
         status is None
         or context.observed.faults
@@ -696,7 +702,8 @@ def _plan_final_read(context: _Context) -> Step:
 
     A late final read or a history that cannot be fetched adds a reason why the run does not count.
     """
-    observed, elapsed_s = context.observed, context.seconds_since("FinalRead") - context.observed.transfer_s
+    observed = context.observed
+    elapsed_s = context.seconds_since("FinalRead") - context.observed.transfer_s
     if observed.transferring:
         return context.wait(CollectHistory(context.progress))
     limit_s = (

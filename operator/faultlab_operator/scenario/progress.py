@@ -47,7 +47,8 @@ def set_progress(status: ScenarioStatus, progress: Progress, observed: Observati
     ]
     status.reasons = [reason[:MAX_TEXT_LENGTH] for reason in progress.reasons]
     status.broken_off = progress.broken_off or None
-    status.pull_seconds, status.pulling_since = progress.pull_s or None, progress.pulling_since
+    status.pull_seconds = progress.pull_s or None
+    status.pulling_since = progress.pulling_since
     if ended := progress.early_end:
         status.early_end = ScenarioEarlyEnd(
             cause=ended.cause, message=ended.message[:MAX_TEXT_LENGTH], fault=ended.fault or None

@@ -55,9 +55,12 @@ def select_expired(finished: Sequence[StoredRun], limits: RetentionLimits, now: 
     The newest run is never deleted for its size.
     """
     expired: list[StoredRun] = []
-    count, size, full = 0, 0, False
+    count = 0
+    size = 0
+    full = False
     for run in sorted(finished, key=_end_order_key, reverse=True):
-        count, size = count + 1, size + run.size
+        count = count + 1
+        size = size + run.size
         full = full or count > limits.runs or (size > limits.size and count > 1)
         if full or (now - _end_order_key(run)[0]).total_seconds() > limits.age_s:
             expired.append(run)

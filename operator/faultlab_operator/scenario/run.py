@@ -188,11 +188,13 @@ class OngoingRun:
         """Brings `secrets` and `masker` up to date. Await this before anything of the run is stored."""
         if self._secrets_outdated:
             self.secrets = await asyncio.to_thread(ManifestSecrets, self._spec, self._secret_settings)
-            self._masked_pod_count, self._secrets_outdated = None, False
+            self._masked_pod_count = None
+            self._secrets_outdated = False
         pods = self.diagnostics.list_pods()
         if len(pods) != self._masked_pod_count:
             self.masker = await asyncio.to_thread(RunMasker, self.secrets, pods, endpoints=self._endpoints)
-            self.recorder.masker, self._masked_pod_count = self.masker, len(pods)
+            self.recorder.masker = self.masker
+            self._masked_pod_count = len(pods)
 
     def note_load(self, name: str, status: LoadStatus | None) -> None:
         """Remembers what only the load knows, while its status is still available.
@@ -205,7 +207,8 @@ class OngoingRun:
             self._fast_polling.enter_context(self._services.loads.poll_fast(self._namespace, name))
             self._is_load_polled_fast = True
         if self._secret_settings is None and status.secret_settings is not None:
-            self._secret_settings, self._secrets_outdated = status.secret_settings, True
+            self._secret_settings = status.secret_settings
+            self._secrets_outdated = True
         self.missed = max(self.missed, status.missed)
         self._shaped = self._shaped or bool(status.shaped_by)
         if self.load_started_at is None and status.phase not in ("starting", "failed"):
@@ -518,12 +521,16 @@ class OngoingRun:
             record = read_record(self.directory)
             if record.load_started_at is not None:
                 self.set_load_start(parse_wall_ns(record.load_started_at))
-            self.history_complete, self._earlier_cpu = record.history_complete, record.cpu
-            self._earlier_traffic, self._earlier_links = record.traffic, record.links
-            self._earlier_endpoints, self._earlier_restarts = record.endpoints, record.restarts
+            self.history_complete = record.history_complete
+            self._earlier_cpu = record.cpu
+            self._earlier_traffic = record.traffic
+            self._earlier_links = record.links
+            self._earlier_endpoints = record.endpoints
+            self._earlier_restarts = record.restarts
             self.not_serving = record.not_serving
             self._aftermath.record = record.aftermath
-            self.missed, self._shaped = record.missed, record.load_shaped
+            self.missed = record.missed
+            self._shaped = record.load_shaped
             for hook in self.hooks:
                 hook.restore(record)
 

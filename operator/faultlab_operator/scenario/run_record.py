@@ -64,7 +64,8 @@ def build_run_record(
     loaded = get_loaded_system(scenario)
     sides: dict[str, tuple[tuple[str, ...], ...]] = {}
     if loaded is not None:
-        under_load, serves = members.get(names[loaded], ()), SYSTEMS[loaded.kind].clients.serves_clients
+        under_load = members.get(names[loaded], ())
+        serves = SYSTEMS[loaded.kind].clients.serves_clients
         if loaded.kind == EXTERNAL_SYSTEM_KIND:  # A Deployment's pods may have had other names under a fault.
             under_load += passing.get(names[loaded], ())
         for fault in faults:

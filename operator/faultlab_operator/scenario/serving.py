@@ -83,7 +83,8 @@ class ServingMonitor:
                 self._is_baseline_saved = True
         healed_faults = sum(fault.over for fault in faults)
         if healed_faults != self._healed_faults:
-            self._healed_faults, self._healed_at = healed_faults, now
+            self._healed_faults = healed_faults
+            self._healed_at = now
             self._healed_ns = 0 if load is None else load.monotonic_ns
 
     def find_problems(self, pods: Mapping[str, Pod], now: datetime) -> dict[str, str]:

@@ -338,8 +338,10 @@ class System(Generic[ResourceT]):
         **fields: Any,
     ) -> None:
         """`fields` are groups, or fields of groups. Raises TypeError for others, or if one is missing."""
-        self.resource, self.reconciler = resource, reconciler
-        self.checks, self.display = Checks(), Display()
+        self.resource = resource
+        self.reconciler = reconciler
+        self.checks = Checks()
+        self.display = Display()
         endpoints = fields.pop("doors", endpoints)
         if members is not None:
             self.topology = Topology(members)

@@ -54,11 +54,14 @@ def convert_legacy_checks(
     for name, old in by_name.items():
         by: Invariant | OfHistory | Measure
         if isinstance(old, MembersCheck):
-            by, anomaly = Invariant(old.run, old.again, old.idle), old.anomaly
+            by = Invariant(old.run, old.again, old.idle)
+            anomaly = old.anomaly
         elif isinstance(old, HistoryCheck):
-            by, anomaly = OfHistory(old.run), old.anomaly
+            by = OfHistory(old.run)
+            anomaly = old.anomaly
         else:
-            by, anomaly = Measure(old.take, old.of_load), None
+            by = Measure(old.take, old.of_load)
+            anomaly = None
         held, violated = make_default_phrases(name)
         question = old.meaning or f"Did {name} hold?"
         checks.append(

@@ -28,7 +28,8 @@ def describe_partition_writes(run: SystemRun) -> Iterator[str]:
             continue
         requests_by_member: Counter[str] = Counter()
         writes_by_member: Counter[str] = Counter()
-        served, complete_ns = 0, start_ns + _compute_injection_delay_ns(fault)
+        served = 0
+        complete_ns = start_ns + _compute_injection_delay_ns(fault)
         for op in run.operations:
             if op.last_member is None or not start_ns <= op.start < end_ns:
                 continue
@@ -71,7 +72,8 @@ def _find_sides(members: Iterable[str], edges: Iterable[CutEdge]) -> list[set[st
     cut = {(edge.source, edge.target) for edge in edges}
     sides: list[set[str]] = []
     for member in members:
-        joined, apart = {member}, []
+        joined = {member}
+        apart = []
         for side in sides:
             if all((member, other) in cut and (other, member) in cut for other in side):
                 apart.append(side)
@@ -112,5 +114,6 @@ def count_sibling_reads(run: SystemRun) -> SiblingReads:
     reads = max_values = 0
     for op in run.operations:
         if op.f == "read" and isinstance(op.result, list) and len(op.result) > 1:
-            reads, max_values = reads + 1, max(max_values, len(op.result))
+            reads = reads + 1
+            max_values = max(max_values, len(op.result))
     return SiblingReads(reads, max_values)

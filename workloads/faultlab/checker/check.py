@@ -104,7 +104,8 @@ def check(
         searched = search_on_disk(implementation, operations, deadline, memory_limit_mb << 20, cores)
     else:
         searched = search_in_memory(implementation, operations, deadline, memory_limit_mb << 20)
-    finding, keys = searched.finding, searched.keys
+    finding = searched.finding
+    keys = searched.keys
 
     def build_result(verdict: Verdict, message: str) -> CheckResult:
         return CheckResult(verdict, model, count, keys, _measure_elapsed_ms(started), message)
@@ -167,7 +168,8 @@ def _build_invalid_result(
     """Returns the `invalid` result: the violation shrunk to a small window of operations, with an explanation
     and any likely cause.
     """
-    finding, operations = searched.finding, searched.operations
+    finding = searched.finding
+    operations = searched.operations
     if finding.phantom_read is None:
         key_operations = partition(operations, model)[finding.partition_index][1]
         timeout_s = _WINDOW_TIME_S + _SECONDS_PER_OPERATION * len(key_operations)

@@ -124,17 +124,16 @@ def _format_output(result: _Result, as_json: bool, consistency: str | None) -> s
     """Returns what the command prints for a result: JSON, or text with a drawing of any cycle."""
     document = msgspec.to_builtins(result)
     if isinstance(result, IsolationResult):
-        text, drawing = (
-            "\n".join(map(_escape_control_characters, isolation.format_result(result, consistency))),
-            [],
-        )
+        text = "\n".join(map(_escape_control_characters, isolation.format_result(result, consistency)))
+        drawing = []
     elif isinstance(result, ConsistencyResult):
         text = _escape_control_characters(
             f"{result.result}: {result.message} ({result.consistency}, {result.elapsed_ms / 1000:.2f} s)"
         )
         drawing = draw(result.window, result.cycle, result.premises)
     else:
-        text, drawing = render(result), []
+        text = render(result)
+        drawing = []
         if consistency is not None and (proof := find_linearizability_cycle(result)):
             document |= {"cycle": proof.cycle, "premises": proof.premises}
             drawing = draw(proof.operations, proof.cycle, proof.premises)

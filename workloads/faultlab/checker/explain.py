@@ -45,7 +45,8 @@ def find_longest_order(model: Model, window: Sequence[Operation]) -> PartialOrde
         seen.add((placed, state))
         certain = sum(window[index].end is not None for index in order)
         if certain > most_certain:
-            most_certain, best = certain, (order, state)
+            most_certain = certain
+            best = (order, state)
         for index in _iter_candidates(window, placed, predecessors):
             after = model.step(state, window[index])
             if after is not None:
@@ -83,7 +84,8 @@ def _build_partial_order(
 
 def format_operation(operation: Operation) -> str:
     """Summarizes a request and its response: `write 3`, `read -> null`, `cas 1 -> 2`."""
-    value, result = operation.value, operation.result
+    value = operation.value
+    result = operation.result
     if operation.f == "cas" and isinstance(value, list) and len(value) == 2:
         return f"cas {format_json(value[0])} -> {format_json(value[1])}"
     text = operation.f if value is None else f"{operation.f} {format_json(value)}"

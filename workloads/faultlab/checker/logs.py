@@ -74,11 +74,13 @@ class LogHistory:
         by_message: dict[tuple[str, int], Observation] = {}
         known: set[tuple[str, int, int]] = set()
         for observation in self.observations:
-            key, operation = observation.key, observation.operation
+            key = observation.key
+            operation = observation.operation
             if (key, observation.offset, observation.message) in known:
                 continue
             known.add((key, observation.offset, observation.message))
-            where, send = f"in the log of key {key}", self.sends.get((key, observation.message))
+            where = f"in the log of key {key}"
+            send = self.sends.get((key, observation.message))
             if send is None or send.start > (operation.end or 0):
                 yield LogViolation(
                     "unsent", f"{where}, {observation}, but nobody had sent that", (operation,)

@@ -32,7 +32,8 @@ class KeySets:
         Raises HistoryError as `Model.keys` does.
         """
         by_first_key: defaultdict[str | None, list[Operation]] = defaultdict(list)
-        keys_of, parent = model.keys, self.parent
+        keys_of = model.keys
+        parent = self.parent
         for operation in operations:
             keys = keys_of(operation)
             if operation.outcome != "ok" or len(keys) > 1:

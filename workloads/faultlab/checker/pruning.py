@@ -77,7 +77,8 @@ class PrunedBuckets(GroupedBuckets):
 
     def stream(self, bucket: int) -> Iterator[Operation]:
         """Yields the bucket's operations that were not left out."""
-        operations, omitted = super().stream(bucket), self._by_bucket.get(bucket)
+        operations = super().stream(bucket)
+        omitted = self._by_bucket.get(bucket)
         if not omitted:
             return operations
         key = omitted[0].key
@@ -117,7 +118,8 @@ def _find_omittable_segments(groups: GroupedBuckets, bucket: int) -> list[Omitte
     if last not in proven:
         return []  # The final reads may show that any earlier write was lost.
     while needed:
-        wanted, needed = needed, set()
+        wanted = needed
+        needed = set()
         for number, segment in enumerate(_split_at_cuts(chunks)):
             needs, writes = _collect_needed_and_written(segment)
             if number in proven and not writes.isdisjoint(wanted):
@@ -134,7 +136,8 @@ def _split_at_cuts(chunks: Buckets) -> Iterator[list[Operation]]:
     rest: list[Operation] = []
     for chunk in sorted(chunks.sizes):
         rest += chunks.load(chunk)
-        cut, busy_until = 0, -inf
+        cut = 0
+        busy_until = -inf
         for position, (op, following) in enumerate(pairwise(rest)):
             if following.start < op.start:
                 raise _CannotCut

@@ -67,7 +67,8 @@ def search_partitions(
     It stops at the first invalid partition, at a limit, or as `unfinished` after `rounds` rounds.
     """
     tasks = [_PartitionTask(index, name, operations) for index, (name, operations) in enumerate(partitions)]
-    budget, done = _FIRST_BUDGET, 0
+    budget = _FIRST_BUDGET
+    done = 0
     coarse: list[str] = []
     while tasks:
         if done == rounds:
@@ -91,7 +92,9 @@ def search_partitions(
             used_bytes += task.search.memory_bytes
             if used_bytes > memory_bytes:
                 return SearchOutcome("out of memory", task.name, task.doubtful)
-        tasks, budget, done = undecided, min(2 * budget, _MAX_BUDGET), done + 1
+        tasks = undecided
+        budget = min(2 * budget, _MAX_BUDGET)
+        done = done + 1
     return SearchOutcome("ordered", coarse=tuple(coarse))
 
 
@@ -121,7 +124,8 @@ def _advance_search(
     if verdict is None:
         verdict = task.search.run(budget, deadline)
     if verdict is False and task.by_lines:
-        task.by_lines, task.doubtful = False, True
+        task.by_lines = False
+        task.doubtful = True
         if _OVERLAP_BYTES * count_overlaps(task.operations) > memory_limit:
             return True
         task.search = model.search(task.operations)

@@ -92,7 +92,9 @@ def _search_buckets(
         return HistorySearchResult(finding, len(partitions), _find_foreign_release(model, operations))
 
     results: dict[int, HistorySearchResult] = {}
-    buckets, rounds, workers = list(groups.sizes), 1, groups.count_workers(cores)
+    buckets = list(groups.sizes)
+    rounds = 1
+    workers = groups.count_workers(cores)
     while buckets and not _list_buckets_with_outcome(results, "invalid"):
         outcomes = groups.map(
             partial(search, rounds, memory_bytes // workers), buckets, workers, "checking keys"
@@ -104,10 +106,12 @@ def _search_buckets(
             for bucket, outcome in outcomes.items()
             if isinstance(outcome, HistorySearchResult)
         }
-        buckets, rounds = _list_buckets_with_outcome(results, "unfinished"), 8 * rounds
+        buckets = _list_buckets_with_outcome(results, "unfinished")
+        rounds = 8 * rounds
         if not buckets and workers > 1:
             # With all of the memory, so that the answer does not depend on the number of cores.
-            buckets, workers = _list_buckets_with_outcome(results, "out of memory"), 1
+            buckets = _list_buckets_with_outcome(results, "out of memory")
+            workers = 1
     return _combine_results(groups, results)
 
 

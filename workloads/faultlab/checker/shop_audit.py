@@ -34,7 +34,9 @@ class Audit:
     """One customer's books, indexed by order."""
 
     def __init__(self, customer: str, books: Books, told: Sequence[ReportedState] = ()) -> None:
-        self.customer, self.books, self.told = customer, books, told
+        self.customer = customer
+        self.books = books
+        self.told = told
         self.orders: Mapping[str, OrderRow] = {row.id: row for row in books.orders}
         self.counts = Counter((entry.order, entry.effect) for entry in books.ledger)
 
@@ -79,7 +81,8 @@ def check_stock_conserved(audit: Audit) -> Iterator[AuditProblem]:
         if audit.net_count(order, "reserved") != audit.net_count(order, "shipped")
     ]
     for order in mismatched:
-        reserved, shipped = audit.net_count(order, "reserved"), audit.net_count(order, "shipped")
+        reserved = audit.net_count(order, "reserved")
+        shipped = audit.net_count(order, "shipped")
         yield AuditProblem(
             order, f"{strip_load_prefix(order)} has {reserved} reservations and {shipped} parcels"
         )
@@ -92,7 +95,8 @@ def check_stock_conserved(audit: Audit) -> Iterator[AuditProblem]:
 def check_shipped_iff_paid(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem for each order that is shipped and not paid, or paid and not shipped."""
     for order in audit.prices:
-        paid, shipped = audit.net_count(order, "charged") > 0, audit.net_count(order, "shipped") > 0
+        paid = audit.net_count(order, "charged") > 0
+        shipped = audit.net_count(order, "shipped") > 0
         if paid != shipped:
             yield AuditProblem(
                 order,

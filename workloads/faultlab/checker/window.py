@@ -156,7 +156,8 @@ class _WindowShrinker:
             if found:
                 low = middle
             else:
-                high, best = middle, prefix
+                high = middle
+                best = prefix
             middle = (low + high) // 2
         return best, low + 1 >= high
 
@@ -184,16 +185,20 @@ class _WindowShrinker:
         if self._model.searches_from_any_state(()) is None:
             return None
         ends = sorted(operation.end for operation in prefix if operation.end is not None)
-        low, high, best = -1, len(ends), None
+        low = -1
+        high = len(ends)
+        best = None
         step = 2
         while low + 1 < high and time.monotonic() < self._deadline:
             # From the end in growing steps until a tail has no order, then halfway between.
             middle = max(0, len(ends) - step) if best is None else (low + high) // 2
             tail = cut_before(self._model, prefix, ends[middle - 1]) if middle else prefix
             if self._is_certainly_invalid(tail, from_start=False):
-                low, best = middle, tail
+                low = middle
+                best = tail
             else:
-                high, step = middle, 2 * step
+                high = middle
+                step = 2 * step
         return best
 
     def _keep_last_returns(
@@ -237,7 +242,8 @@ class _WindowShrinker:
                 left |= self._model.dependencies(kept, left)
                 trial = [kept[index] for index in sorted(left)]
                 if len(trial) < len(kept) and self._is_certainly_invalid(trial, from_start=from_start):
-                    kept, changed = trial, True
+                    kept = trial
+                    changed = True
                 else:
                     position += chunk
             if chunk == 1 and not changed:

@@ -258,10 +258,12 @@ class Lesson(_Table, frozen=True, kw_only=True):
         """
         if self.live is None:
             raise CourseError(f"{self.name} runs only in the simulator. {self.not_live}")
-        name, changes = self.live.scenario, self.live.set
+        name = self.live.scenario
+        changes = self.live.set
         for choice in self.resolve_choices(given).values():
             if choice.live.scenario:
-                name, changes = choice.live.scenario, ()
+                name = choice.live.scenario
+                changes = ()
             changes += choice.live.set
         values = {setting: format_setting_value(value) for setting, value in self.resolve(given).items()}
         return Live(

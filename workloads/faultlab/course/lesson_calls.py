@@ -26,7 +26,8 @@ def build_variants(name: str) -> list[dict[str, Any]]:
     variants = []
     for values in itertools.product(*offered):
         settings = dict(zip(names, values, strict=True))
-        played, comparisons = None, []
+        played = None
+        comparisons = []
         if lesson.simulated is None:
             run = recordings.load(lesson, settings)
             played = {"run": run, "outcome": play.build_outcome(lesson, run)}

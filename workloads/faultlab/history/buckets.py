@@ -35,7 +35,8 @@ _OPERATION_BYTES = 1_400
 
 def split_into_batches(operations: Iterable[Operation]) -> Iterator[list[Operation]]:
     """Splits a stream into lists of `BATCH_SIZE` operations, and reports progress."""
-    stream, count = iter(operations), 0
+    stream = iter(operations)
+    count = 0
     while batch := list(islice(stream, BATCH_SIZE)):
         yield batch
         count += len(batch)
@@ -139,7 +140,9 @@ class GroupedBuckets(Buckets):
         `label` names the work in progress messages.
         """
         order = sorted(buckets, key=lambda bucket: -self.sizes[bucket])
-        total, done, results = sum(self.sizes[bucket] for bucket in order), 0, {}
+        total = sum(self.sizes[bucket] for bucket in order)
+        done = 0
+        results = {}
         for bucket, result in parallel_map(
             lambda number: function(self.load(number)), order, self.count_workers(cores)
         ):

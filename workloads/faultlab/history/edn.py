@@ -45,12 +45,14 @@ def parse(text: str, position: int = 0, string: Callable[[str], str] = str) -> t
     """
     items: list[Any] = []
     outer: list[tuple[str, list[Any]]] = []
-    scan, atoms = _TOKEN.match, _ATOMS
+    scan = _TOKEN.match
+    atoms = _ATOMS
     while True:
         match = scan(text, position)
         if match is None:
             raise EdnError("the text ends inside an element", position)
-        token, position = match[1], match.end()
+        token = match[1]
+        position = match.end()
         value = atoms.get(token, _NO_ATOM)
         if value is _NO_ATOM:
             first = token[0]

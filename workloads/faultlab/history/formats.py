@@ -109,7 +109,9 @@ def _parse_edn_elements(stream: BinaryIO) -> Iterator[Record]:
             if isinstance(key, str) and kinds.setdefault((role, key), type(key)) is not type(key):
                 raise build_ambiguous_key_error(line, key, f":{key}")
         if has_strings:
-            record, has_strings = json.loads(json.dumps(record)), False  # msgspec takes no subclass of str
+            # msgspec takes no subclass of str
+            record = json.loads(json.dumps(record))
+            has_strings = False
         yield line, record
 
 
@@ -158,7 +160,8 @@ class _Buffer:
 
     def peek_character(self) -> str:
         """Skips spaces, commas and comments, and returns what follows; "" if nothing more is in memory."""
-        text, position = self.text, self.position
+        text = self.text
+        position = self.position
         match = _SEPARATORS.match(text, position)
         self.position = start = match.end() if match else position
         self.line += text.count("\n", position, start)
@@ -170,7 +173,8 @@ class _Buffer:
         """
         chunk = self._stream.read(size_bytes)
         self.has_more = bool(chunk)
-        self.text, self.position = self.text[self.position :], 0
+        self.text = self.text[self.position :]
+        self.position = 0
         try:
             self.text += self._decoder.decode(chunk, final=not self.has_more)
         except UnicodeDecodeError as error:
@@ -194,7 +198,8 @@ def _parse_elements(stream: BinaryIO, parse: _Parser) -> Iterator[Record]:
     """Yields the text's elements with their line numbers, without reading all of it at once; they may be in
     one pair of brackets. Raises HistoryError for malformed text.
     """
-    buffer, in_brackets = _Buffer(stream), False
+    buffer = _Buffer(stream)
+    in_brackets = False
     while True:
         character = buffer.peek_character()
         if not in_brackets and character in ("[", "("):
@@ -219,7 +224,9 @@ def _parse_element(buffer: _Buffer, parse: _Parser) -> Record | None:
     """Returns the element at the buffer's position with its line number, and moves past it; None if its end
     may not be read yet. Raises HistoryError if it is malformed, beyond a limit or not an object.
     """
-    text, start, line = buffer.text, buffer.position, buffer.line
+    text = buffer.text
+    start = buffer.position
+    line = buffer.line
     try:
         element, end = parse(text, start)
     except edn.EdnError as error:
@@ -233,7 +240,8 @@ def _parse_element(buffer: _Buffer, parse: _Parser) -> Record | None:
         _check_limits(line, text[start:end].encode())
     if not isinstance(element, dict):
         raise build_event_error(line, f"found {json.dumps(element)[:80]} where an operation should be")
-    buffer.position, buffer.line = end, line + text.count("\n", start, end)
+    buffer.position = end
+    buffer.line = line + text.count("\n", start, end)
     return line, element
 
 

@@ -142,13 +142,17 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
     retired_at: dict[int | str, int] = {}
     watchers: dict[int | str, int] = {}
     """Processes with an `info` before any invocation, and the number of that event."""
-    problem, number, implied = "", 0, False
+    problem = ""
+    number = 0
+    implied = False
     for event in events:
         number += not implied
         implied = type(event) is ImpliedInvocation
         if ignore and event.f in ignore:
             continue
-        process, kind, now = event.process, event.type, event.time
+        process = event.process
+        kind = event.type
+        now = event.time
         if type(process) is str:
             if process == NEMESIS:
                 continue
@@ -229,7 +233,9 @@ def _build_operation(
         widened = (invoke.uncertainty_ns, 0)
     if completion is not None and completion.type != "invoke":
         outcome = completion.type
-        error, term, member = completion.error, completion.term, completion.member or member
+        error = completion.error
+        term = completion.term
+        member = completion.member or member
         if outcome == "info":
             given_up = completion.time
         else:
@@ -237,12 +243,16 @@ def _build_operation(
             if invoke.uncertainty_ns or completion.uncertainty_ns:
                 widened = (invoke.uncertainty_ns, completion.uncertainty_ns)
         if outcome == "ok":
-            result, version = completion.value, completion.version
+            result = completion.value
+            version = completion.version
         elif invoke.f == REQUEST:
             result = completion.value
-    f, value = invoke.f, invoke.value
+    f = invoke.f
+    value = invoke.value
     if invoke.model is None and (has_steps(value) or (invoke.key is None and has_steps(result))):
-        f, value, result = "txn", to_elle_format(value), to_elle_format(result)
+        f = "txn"
+        value = to_elle_format(value)
+        result = to_elle_format(result)
     return Operation(
         number, invoke.process, f, invoke.key, value, result, outcome,
         invoke.time - invoke.uncertainty_ns, end, invoke.member, error, completed_at, widened,

@@ -34,7 +34,8 @@ def parallel_map(function: Callable[[int], T], tasks: Sequence[int], workers: in
     from multiprocessing import get_context
     from multiprocessing.connection import wait
 
-    context, waiting = get_context("fork"), list(reversed(tasks))
+    context = get_context("fork")
+    waiting = list(reversed(tasks))
     processes: list[Any] = []
     busy: dict[Any, int] = {}
     try:

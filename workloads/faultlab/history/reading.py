@@ -75,7 +75,9 @@ class HistoryReader:
     def __iter__(self) -> Iterator[Event]:
         try:
             with open_plain(self._path) as stream:
-                shift, count, implied = 0, 0, False
+                shift = 0
+                count = 0
+                implied = False
                 for line, event in self._parse_events(stream):
                     count += not implied
                     implied = type(event) is ImpliedInvocation
@@ -114,7 +116,8 @@ class HistoryReader:
 
         Lines that the fast, strict decoder refuses are parsed leniently.
         """
-        decode, keys = _decoder.decode, self._keys
+        decode = _decoder.decode
+        keys = self._keys
         short_forms = ShortFormExpander()
         for number, line in iter_numbered_lines(stream):
             if len(line) > 2 * limits.MAX_DEPTH and limits.is_too_deep(line):
@@ -215,7 +218,8 @@ class HistoryReader:
         if self._clock is None:
             self._clock = type(time)
         elif self._clock is not type(time):
-            now, before = _CLOCKS[type(time)], _CLOCKS[self._clock]
+            now = _CLOCKS[type(time)]
+            before = _CLOCKS[self._clock]
             raise build_event_error(
                 line, f'"time" is {now}, and was {before} before; write whole nanoseconds'
             )

@@ -59,7 +59,8 @@ class OperationTable(Sequence[Operation]):
         """Returns a view of the same files that leaves out some of this table's operations."""
         view = copy.copy(self)
         view.hidden = self.hidden | {operation.index for operation in operations}
-        view.summaries, view._sizes = {}, dict(self._sizes)
+        view.summaries = {}
+        view._sizes = dict(self._sizes)
         for operation in operations:
             view._sizes[operation.start // SLOT_NS] -= 1
         return view
@@ -98,7 +99,8 @@ class OperationTable(Sequence[Operation]):
     @overload
     def __getitem__(self, index: slice) -> list[Operation]: ...
     def __getitem__(self, index: int | slice) -> Operation | list[Operation]:
-        slots, ends = list(self._sizes), list(accumulate(self._sizes.values()))
+        slots = list(self._sizes)
+        ends = list(accumulate(self._sizes.values()))
         load = functools.lru_cache(1)(lambda number: next(self._load([slots[number]])))
 
         def operation_at(position: int) -> Operation:
@@ -221,7 +223,8 @@ def map_keys(
     """
     if not isinstance(operations, OperationTable):
         return [function(operations)]
-    table, keyed = operations, keyed or operations.keyed
+    table = operations
+    keyed = keyed or operations.keyed
     results = keyed.map(
         lambda chunk: function(table.sort_and_filter(chunk)), keyed.sizes, count_usable_cores(), label
     )

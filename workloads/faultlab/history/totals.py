@@ -39,7 +39,8 @@ class Totals:
 
         It is fastest if they are roughly in the order of time.
         """
-        outcomes, members = self.outcomes, self.members
+        outcomes = self.outcomes
+        members = self.members
         for op in operations:
             # `Operation.completed`, inlined for speed.
             completed = (op.given_up if op.end is None else op.end - op.widened[1]) or op.start
@@ -69,7 +70,8 @@ class Totals:
             if op.end >= self.last_end_ns.get(op.f, op.end):
                 self.last_end_ns[op.f] = op.end
             if op.term is None:
-                group_times, order = self.by_member[op.last_member], (op.start, op.index)
+                group_times = self.by_member[op.last_member]
+                order = (op.start, op.index)
                 if not group_times or order < self._first_by_member[op.last_member]:
                     self._first_by_member[op.last_member] = order
             else:

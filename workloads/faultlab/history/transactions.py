@@ -71,12 +71,15 @@ def _parse(lines: Iterable[tuple[int, bytes]]) -> list[_Transaction]:
         if not text or text.startswith("//"):
             continue
         if set(text) in ({"-"}, {"="}):
-            separators, sessions = separators + 1, sessions + (text[0] == "=")
+            separators = separators + 1
+            sessions = sessions + (text[0] == "=")
             continue
         if match := _PLUME.fullmatch(text):
-            session, name = _parse_value(match[4]), match[5]
+            session = _parse_value(match[4])
+            name = match[5]
         elif match := _AWDIT.fullmatch(text):
-            session, name = sessions, str(separators)
+            session = sessions
+            name = str(separators)
         else:
             raise HistoryError(
                 f"line {number}: found {text[:80]!r}; write w(key,value,session,transaction) or w KEY VALUE, "
@@ -120,7 +123,8 @@ class ShortFormExpander:
         if record.get("process") == NEMESIS:
             return [record]
         self.has_invocations |= record.get("type") == "invoke"
-        f, value = record.get("f"), record.get("value")
+        f = record.get("f")
+        value = record.get("value")
         if "process" not in record and (has_steps(value) or f == "txn" or (f is None and self._unnamed)):
             # Each is a session of its own. Two that overlap cannot be told apart, and are refused later.
             record["process"] = f"t{self._unnamed + 1}"

@@ -101,7 +101,9 @@ class _MemberChannel:
         Stores the reply's term, version and member on the channel, and raises `_Refused` for an error reply.
         """
         reply = self._connection.request((*self._number, *command), timeout_s)
-        self.term, self.version, self.answered_by = reply.term, reply.version, reply.answered_by
+        self.term = reply.term
+        self.version = reply.version
+        self.answered_by = reply.answered_by
         if isinstance(reply.value, hiredis.ReplyError):
             raise _Refused(str(reply.value))
         return reply.value
@@ -181,7 +183,8 @@ class LoadClient:
         """
         self._select_member()
         unroutable = self._follow_route(operation)
-        first_member, pod = self.member, get_pod_name(self.member)
+        first_member = self.member
+        pod = get_pod_name(self.member)
         invoked_ns = self._recorder.record_invocation(
             self._process, operation, pod, intended_ns, self._first_process
         )
@@ -231,8 +234,10 @@ class LoadClient:
         """
         self.close()
         self.member = self._home = self._next_home = other._home
-        self._members, self._connect = other._members, other._connect
-        self._guide, self._route = other._guide, other._route
+        self._members = other._members
+        self._connect = other._connect
+        self._guide = other._guide
+        self._route = other._route
 
     def _select_member(self) -> None:
         """Switches to the next operation's member: a new home member, or the member selector's choice.
@@ -294,7 +299,8 @@ class LoadClient:
             if not isinstance(reply.value, int):
                 self._handle_error_reply(str(reply.value))
                 return (), _AttemptResult("fail", member, error=str(reply.value))
-            self._session, self._number = reply.value, 0
+            self._session = reply.value
+            self._number = 0
         self._number += 1
         return ("REQ", str(self._session), str(self._number)), None
 
@@ -375,7 +381,8 @@ class LoadClient:
         target: PeerAddress | None = None
         attempts = 1
         while (left_s := (deadline_ns - self._clock()) / 1e9) > 0:
-            member, target = target or next(others), None
+            member = target or next(others)
+            target = None
             attempts += 1
             result = self._resend(operation, number, member, min(left_s, self._timeout_s))
             code, _, rest = (result.error or "").partition(" ")
@@ -467,7 +474,8 @@ class LoadClient:
         """
         if member is not self.member:
             if (self._roam or self._route) and self._connection:
-                self._idle[self.member.name], self._connection = self._connection, None
+                self._idle[self.member.name] = self._connection
+                self._connection = None
             self._disconnect()
             self.member = member
 

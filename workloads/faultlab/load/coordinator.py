@@ -222,7 +222,8 @@ class Coordinator(Generic[WorkerT]):
         )
         if merged == self._offer:
             return True
-        by, before = "lab" if offer.at_most else "spec", self.rate
+        by = "lab" if offer.at_most else "spec"
+        before = self.rate
         self._offer = merged
         if merged.begin and self.begun_ns is None:
             self.begun_ns = time.monotonic_ns()
@@ -300,7 +301,8 @@ class Coordinator(Generic[WorkerT]):
     def status(self) -> LoadStatus:
         """Returns the status of the whole load, combined from the latest reports of all workers."""
         reports = self.reports()
-        now_ns, now = time.monotonic_ns(), datetime.now(UTC)
+        now_ns = time.monotonic_ns()
+        now = datetime.now(UTC)
         # A worker without users is still starting. If it gets some later, the setup does not begin again.
         ends_ns = [report.setup_ended_ns or 0 for report in reports if report.phase != "starting"]
         if not self._setup_ns and ends_ns and all(ends_ns):
@@ -424,7 +426,8 @@ class Coordinator(Generic[WorkerT]):
         The master runs no users, so it may keep running while a worker is stalled.
         """
         while worker.phase in ("starting", "running"):
-            due_ns, was_running = time.monotonic_ns() + int(WATCH_INTERVAL_S * 1e9), worker.phase == "running"
+            due_ns = time.monotonic_ns() + int(WATCH_INTERVAL_S * 1e9)
+            was_running = worker.phase == "running"
             gevent.sleep(WATCH_INTERVAL_S)
             if was_running:
                 self._change_log.check_for_stall(due_ns)
@@ -440,7 +443,8 @@ class Coordinator(Generic[WorkerT]):
         """Scales the load's rate, or in a closed loop its user count, by a multiplier of its shape."""
         if multiplier == self._multiplier:
             return
-        before, self._multiplier = self.rate, multiplier
+        before = self.rate
+        self._multiplier = multiplier
         should_record = self._config.shape is not None and self._config.shape.waves is None
         if self.rate is None:
             users = max(round(self._base_users * multiplier), self._config.workers)

@@ -12,7 +12,8 @@ from faultlab.garbage_collector import fast_imports
 def import_locust(module: str = "locust") -> None:
     """Imports a module of Locust, which patches the whole process with gevent."""
     # Locust's warnings about its own imports would precede the reason why a Locust file cannot start.
-    show, warnings.showwarning = warnings.showwarning, lambda *_, **__: None
+    show = warnings.showwarning
+    warnings.showwarning = lambda *_, **__: None
     with fast_imports(), _cache_entry_points():
         importlib.import_module(module)
     warnings.showwarning = show

@@ -56,7 +56,8 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
         try:
             prepare(config.locustfile, data_dir)
         finally:  # The error may repeat a secret too.
-            root, host = locate_working_copy(config.locustfile, data_dir).root, settings.build_host(config)
+            root = locate_working_copy(config.locustfile, data_dir).root
+            host = settings.build_host(config)
             SECRETS.learn_configuration(config.locustfile, host, root, config_file(data_dir))
             mask_output()
     if config.own_client is not None:

@@ -149,7 +149,8 @@ class HistoryRecorder:
         is_served = outcome == "ok" or error == CAS_MISMATCH
         self._members.complete(process, member, now_ns, None if is_served else error or "no reason given")
         if not self.has_written and not operation.reads_only:
-            self.has_written, self.write_problem = outcome == "ok", error or ""
+            self.has_written = outcome == "ok"
+            self.write_problem = error or ""
         self.count(outcome, now_ns, latency_ms, member, error)
         if self._file:
             f, key, argument, _ = operation

@@ -44,7 +44,9 @@ class ArrivalSchedule:
             return
         if self._interval_ns is not None and self._start_ns is not None:
             self.missed += max(0, int((now_ns - self._start_ns) / self._interval_ns) - self._next)
-        self._interval_ns, self._start_ns, self._next = interval_ns, None, 0
+        self._interval_ns = interval_ns
+        self._start_ns = None
+        self._next = 0
         self.missed += len(self._overdue)
         self._overdue.clear()
         self.generation += 1
@@ -55,7 +57,8 @@ class ArrivalSchedule:
         Overdue arrivals stay due, and the same fraction of the wait for the next arrival is left. So however
         often the rate changes, the number of arrivals is its integral.
         """
-        before_ns, interval_ns = self._interval_ns, self._interval_ns_at(rate)
+        before_ns = self._interval_ns
+        interval_ns = self._interval_ns_at(rate)
         if interval_ns == before_ns or interval_ns is None:
             return
         self._interval_ns = interval_ns
@@ -66,7 +69,8 @@ class ArrivalSchedule:
         first = max(self._next, due - int(MISSED_AFTER_NS / before_ns))
         self.missed += max(0, min(first, due) - self._next)
         self._overdue.extend(self._start_ns + int(number * before_ns) for number in range(first, due))
-        self._start_ns, self._next = now_ns + int((due - passed) * interval_ns), 0
+        self._start_ns = now_ns + int((due - passed) * interval_ns)
+        self._next = 0
         self.generation += 1
 
     def take(self, now_ns: int) -> int | None:

@@ -46,7 +46,8 @@ class Steering:
 
         While the load is stopped on Locust's page, time goes on but nothing changes.
         """
-        load, config = self._load, self._config
+        load = self._load
+        config = self._config
         while load.phase not in ("finishing", "finished", "failed"):
             gevent.sleep(POLL_S)
             if load.phase != "running":

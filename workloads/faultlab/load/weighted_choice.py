@@ -12,7 +12,9 @@ def make_chooser(
     generator: random.Random, population: Sequence[T], cum_weights: Sequence[float]
 ) -> Callable[[], T]:
     """Returns a function that draws like `generator.choices(population, cum_weights=cum_weights)[0]`."""
-    draw, total, last = generator.random, cum_weights[-1] + 0.0, len(population) - 1
+    draw = generator.random
+    total = cum_weights[-1] + 0.0
+    last = len(population) - 1
 
     def choose() -> T:
         return population[bisect(cum_weights, draw() * total, 0, last)]

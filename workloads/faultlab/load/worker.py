@@ -81,7 +81,8 @@ class BaseWorker(ABC):
 
     def reset_rate(self, rate: float | None) -> None:
         """Sets the total rate of all workers, in operations per second; None for a closed loop."""
-        now_ns, generation = self._clock(), self._schedule.generation
+        now_ns = self._clock()
+        generation = self._schedule.generation
         self._schedule.reset_rate(rate, now_ns)
         if self._schedule.generation != generation:
             self._changed_ns = now_ns
@@ -117,19 +118,22 @@ class BaseWorker(ABC):
     def give_up(self, problem: str) -> None:
         """Sets the phase to `failed` and stores the problem, unless the load is ending or has failed."""
         if self.phase in ("starting", "running"):
-            self.phase, self.problem = "failed", problem
+            self.phase = "failed"
+            self.problem = problem
 
     def _wait_for_arrival(self) -> int | None:
         """Waits for the next arrival and returns its scheduled time; a rate change reschedules it.
 
         Returns None at once in a closed loop.
         """
-        generation, intended_ns = self._schedule.generation, self._schedule.take(self._clock())
+        generation = self._schedule.generation
+        intended_ns = self._schedule.take(self._clock())
         while intended_ns is not None:
             left_s = max(intended_ns - self._clock(), 0) / 1e9
             self._sleep(min(left_s, MAX_SLEEP_S))
             if generation != self._schedule.generation and intended_ns > self._clock():
-                generation, intended_ns = self._schedule.generation, self._schedule.take(self._clock())
+                generation = self._schedule.generation
+                intended_ns = self._schedule.take(self._clock())
             elif left_s <= MAX_SLEEP_S:
                 break
         return intended_ns
@@ -274,7 +278,8 @@ class StoreWorker(BaseWorker):
         """Gives the client its home among the current members, if they changed since its last operation."""
         if client in self._outdated_clients:
             self._outdated_clients.remove(client)
-            home, config = self._get_home_member(self._clients.index(client)), self._config
+            home = self._get_home_member(self._clients.index(client))
+            config = self._config
             client.adopt_members(self._create_client(home, roam=config.roam, fixed_map=config.fixed_map))
 
     def _get_home_member(self, index: int) -> PeerAddress:
@@ -286,7 +291,8 @@ class StoreWorker(BaseWorker):
         self, member: PeerAddress, *, roam: bool = False, fixed_map: bool = False, timeout_s: float = 0.0
     ) -> LoadClient:
         """Returns a client whose home is `member`, with the driver's retries, sessions and routing."""
-        config, driver = self._config, self._driver
+        config = self._config
+        driver = self._driver
         may_retry = config.retries and not fixed_map and (driver.sessions or driver.transient_errors)
         guide = driver.guide(config, self._connect) if driver.guide else None
         route = guide.owner if isinstance(guide, KeyRouter) else None
@@ -321,7 +327,8 @@ class StoreWorker(BaseWorker):
             transactions = transactions and msgspec.structs.replace(transactions, read_everywhere=False)
             config = msgspec.structs.replace(self._config, reads="linearizable", transactions=transactions)
             self._connect = follow_pod_changes(self._driver.connect(config, self._login))
-        mixture, config = self._mixture, self._config
+        mixture = self._mixture
+        config = self._config
         reads = (
             mixture.list_final_reads_for(self._read_histories())
             if mixture.has_unbounded_keys

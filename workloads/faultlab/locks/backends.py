@@ -187,7 +187,8 @@ def _parse_address(text: str, default_port: int, url: str) -> tuple[str, int]:
     """
     host, colon, port_text = text.rpartition(":")
     if not colon or text.endswith("]"):
-        host, port_text = text, str(default_port)
+        host = text
+        port_text = str(default_port)
     host = host.removeprefix("[").removesuffix("]")
     if not host or not re.fullmatch(r"[0-9]{1,5}", port_text) or not 0 < int(port_text) < 65536:
         raise LockError(f"{text!r} in {url!r} is not an address: write HOST or HOST:PORT")

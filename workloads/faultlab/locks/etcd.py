@@ -97,7 +97,9 @@ class EtcdLock(Locker):
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock; see `Locker.acquire` for arguments and errors. The lease is kept alive while its
         owner waits in the queue."""
-        began, ttl_s, unanswered = time.monotonic(), _to_ttl_s(lease_s), self._unanswered
+        began = time.monotonic()
+        ttl_s = _to_ttl_s(lease_s)
+        unanswered = self._unanswered
         deadline = math.inf if wait_s is None else began + wait_s
         lease: Lease | None = None
         while True:
@@ -105,7 +107,8 @@ class EtcdLock(Locker):
             try:
                 self._revoke_abandoned_lease()
                 if lease is None:
-                    lease, self._spare_lease = self._spare_lease, None
+                    lease = self._spare_lease
+                    self._spare_lease = None
                     uses_spare_lease = lease is not None
                 if lease is None or lease.ttl_s != ttl_s:
                     lease = Lease(self._call(lambda client: client.grant(ttl_s)), ttl_s)
@@ -152,7 +155,9 @@ class EtcdLock(Locker):
 
         Raises Lost if the lock was no longer held, and Unsure if etcd does not answer.
         """
-        lease, rpc, unanswered = int(hold.secret, 16), self._rpc, self._unanswered
+        lease = int(hold.secret, 16)
+        rpc = self._rpc
+        unanswered = self._unanswered
         key = _build_queue_key(hold.name, lease)
         is_same_key = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=hold.token)
         delete = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=key))
@@ -214,7 +219,9 @@ class EtcdLock(Locker):
         """Appends a key to the queue unless this lease already has one, renews the lease, and returns the
         key's position. Raises Lost if the lease has expired.
         """
-        rpc, key, began = self._rpc, _build_queue_key(name, lease.id), time.monotonic()
+        rpc = self._rpc
+        key = _build_queue_key(name, lease.id)
+        began = time.monotonic()
         await_ttl = client.keep_alive(lease.id)
         absent = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=0)
         put = rpc.RequestOp(request_put=rpc.PutRequest(key=key, lease=lease.id))
@@ -277,7 +284,8 @@ class EtcdLock(Locker):
 
         A partitioned member sends no events; the waiter notices that at its next lease renewal.
         """
-        request_timeout_s, until = self._request_timeout_s, time.monotonic() + wait_s
+        request_timeout_s = self._request_timeout_s
+        until = time.monotonic() + wait_s
 
         def wait(client: EtcdClient) -> bool:
             left_s = max(0.0, until - time.monotonic())
@@ -300,7 +308,8 @@ class EtcdLock(Locker):
         took. If the request fails, moves that endpoint to the end and raises Unsure; raises Lost if the lease
         is not found.
         """
-        (host, port), began = self._endpoints[0], time.monotonic()
+        (host, port) = self._endpoints[0]
+        began = time.monotonic()
         try:
             if self._client is None:
                 self._client = EtcdClient(host, port, self._request_timeout_s, **self._login)

@@ -72,7 +72,9 @@ class EtcdClient:
     def await_change(self, key: bytes, since: int, wait_s: float, lease: int, every_s: float) -> bool:
         """Returns whether the key changed after revision `since`, or the lease ended, within `wait_s`. Renews
         the lease every `every_s` meanwhile, which keeps many waiters cheap."""
-        finished, renewal_lock, until = threading.Event(), threading.Lock(), time.monotonic() + wait_s
+        finished = threading.Event()
+        renewal_lock = threading.Lock()
+        until = time.monotonic() + wait_s
         renewal_errors: list[Exception] = []
 
         def requests() -> Iterator[Any]:

@@ -120,7 +120,8 @@ class Etcd3Lock(_LibraryLock):
     def __init__(
         self, address: tuple[str, int], timeout_s: float, user: str | None, password: str | None
     ) -> None:
-        etcd3, grpc = _import_etcd3(), importlib.import_module("grpc")
+        etcd3 = _import_etcd3()
+        grpc = importlib.import_module("grpc")
         host = f"[{address[0]}]" if ":" in address[0] else address[0]
         super().__init__(None, (etcd3.Etcd3Exception, grpc.RpcError))
         with self._translate_errors():
@@ -144,7 +145,8 @@ class Etcd3Lock(_LibraryLock):
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
         """Renews the lease. `refresh` raises nothing for an expired one: only its reply's TTL shows it."""
-        began, lock = time.monotonic(), self._locks.get(hold.secret)
+        began = time.monotonic()
+        lock = self._locks.get(hold.secret)
         self._run_if_held(hold, lock, lambda lock: any(reply.TTL > 0 for reply in lock.refresh()))
         return hold._replace(valid_until=began + min(lease_s, self._locks[hold.secret].ttl))
 
@@ -161,7 +163,8 @@ def _import_etcd3() -> Any:
     os.environ["PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION"] = "python"
     os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
     try:
-        etcd3, tenacity = importlib.import_module("etcd3"), importlib.import_module("tenacity")
+        etcd3 = importlib.import_module("etcd3")
+        tenacity = importlib.import_module("tenacity")
     except TypeError as error:
         raise LockError("client=etcd3 needs a process of its own: this one already uses protobuf") from error
     except ImportError as error:

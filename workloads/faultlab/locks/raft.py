@@ -80,7 +80,8 @@ class RaftLock(Locker):
         answered_at = time.monotonic()
         deadline = math.inf if wait_s is None else answered_at + wait_s
         entry = _QueueEntry(name, lease_s)
-        held, failures = False, 0
+        held = False
+        failures = 0
         try:
             while True:
                 self.attempts += 1
@@ -90,9 +91,11 @@ class RaftLock(Locker):
                     if token is not None:
                         held = True
                         return Hold(name, entry.secret, entry.renewed_at + lease_s, token)
-                    answered_at, failures = time.monotonic(), 0
+                    answered_at = time.monotonic()
+                    failures = 0
                 except Unsure as error:
-                    failure, failures = error, failures + 1
+                    failure = error
+                    failures = failures + 1
                 now = time.monotonic()
                 if (
                     failure
@@ -194,7 +197,9 @@ class RaftLock(Locker):
         In the same request, it removes entries that are known to have expired, and checks whether the entries
         in `secrets_to_check` are still alive.
         """
-        name, lease_ms, began = entry.name, _to_ms(entry.lease_s), time.monotonic()
+        name = entry.name
+        lease_ms = _to_ms(entry.lease_s)
+        began = time.monotonic()
         change: list[_Command] = [("SREM", name, *entry.expired)] if entry.expired else []
         if not entry.secret:
             entry.secret = secrets.token_hex(8)
@@ -212,7 +217,10 @@ class RaftLock(Locker):
         if not all(map(_SECRET.fullmatch, queue)):
             raise _NotAQueue  # its members must not be cleared away as expired entries
         if not exists or entry.secret not in queue:
-            entry.secret, entry.ahead, entry.expired = "", [], []  # expired: rejoin at the end of the queue
+            # expired: rejoin at the end of the queue
+            entry.secret = ""
+            entry.ahead = []
+            entry.expired = []
             return None
         entry.ahead = queue[: queue.index(entry.secret)]
         entry.expired = [

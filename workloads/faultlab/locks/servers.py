@@ -168,7 +168,8 @@ class _ServerConnection:
         self._timeout_s = timeout_s
         self._socket_timeout = struct.pack("ll", int(timeout_s), int(timeout_s % 1 * 1e6) or 1)
         self._opening_commands = [hiredis.pack_command(command) for command in (*setup, greeting) if command]
-        self._setup_commands, self._has_greeting = len(setup), bool(greeting)
+        self._setup_commands = len(setup)
+        self._has_greeting = bool(greeting)
         self._poll = poll
         self._socket: socket.socket | None = None
         self._untried_addresses: list[Any] = []
@@ -217,7 +218,8 @@ class _ServerConnection:
             if problem:
                 self._connect_next(os.strerror(problem))
             else:
-                unsent, self._unsent = b"".join(self._unsent), None
+                unsent = b"".join(self._unsent)
+                self._unsent = None
                 self._poll.modify(self.fd, select.POLLIN)
                 self._socket.setblocking(True)
                 self._send(unsent)
@@ -248,16 +250,19 @@ class _ServerConnection:
 
     def close(self) -> None:
         """Closes the socket, and forgets the unsent commands and pending replies."""
-        self.pending_replies, self._unsent = 0, None
+        self.pending_replies = 0
+        self._unsent = None
         if self._socket is not None:
             self._poll.unregister(self.fd)
             self._socket.close()
-            self._socket, self.fd = None, -1
+            self._socket = None
+            self.fd = -1
 
     def _handle_reply(self, reply: Any) -> None:
         """Keeps the reply to the greeting or to the latest command. A refused setup closes the connection."""
         self.pending_replies -= 1
-        reply_index, self._replies_received = self._replies_received, self._replies_received + 1
+        reply_index = self._replies_received
+        self._replies_received = self._replies_received + 1
         if reply_index < len(self._opening_commands):
             if reply_index < self._setup_commands and isinstance(reply, Refused):
                 self.close()
@@ -278,7 +283,8 @@ class _ServerConnection:
             self.reply = NoAnswer(f"{self._address[0]}: {error.strerror}")
             return
         self.greeting_reply = None
-        self._replies_received, self.pending_replies = 0, len(self._opening_commands)
+        self._replies_received = 0
+        self.pending_replies = len(self._opening_commands)
         self._unsent = list(self._opening_commands)
         self._connect_next("it has no address")
 
@@ -303,7 +309,8 @@ class _ServerConnection:
                 self._poll.register(self.fd, select.POLLOUT)
                 return
             self._socket.close()
-            self._socket, reason = None, os.strerror(problem)
+            self._socket = None
+            reason = os.strerror(problem)
         self.pending_replies = max(self.pending_replies, 1)
         self.fail(reason)
 

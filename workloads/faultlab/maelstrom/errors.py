@@ -24,4 +24,7 @@ class NodeError(Exception):
     ) -> None:
         """The keywords are as in a `Finding`."""
         super().__init__(message)
-        self.node, self.advice, self.messages, self.logged = node, advice, messages, logged
+        self.node = node
+        self.advice = advice
+        self.messages = messages
+        self.logged = logged

@@ -67,7 +67,8 @@ class _Child:
         assert process.stdin
         assert process.stdout
         assert process.stderr
-        self.name, self.process = name, process
+        self.name = name
+        self.process = process
         self.pipes = (process.stdin, process.stdout, process.stderr)
         self.stdin, self.stdout, self.stderr = (pipe.fileno() for pipe in self.pipes)
         self.unread = bytearray()

@@ -32,7 +32,10 @@ CODES: Final = {
     22: ErrorCode("precondition-failed", True),
     30: ErrorCode("txn-conflict", True),
 }
-NOT_SUPPORTED, MALFORMED, NO_SUCH_KEY, PRECONDITION_FAILED = 10, 12, 20, 22
+NOT_SUPPORTED = 10
+MALFORMED = 12
+NO_SUCH_KEY = 20
+PRECONDITION_FAILED = 22
 
 
 class Envelope(msgspec.Struct, forbid_unknown_fields=True, gc=False):

@@ -91,7 +91,8 @@ class Record:
             return finding.check.unknown(
                 f"{finding.message}, but the machine stalled for {format_seconds(stall_ns)}: try again"
             )
-        exchange, node = self.history.messages.get(operation.index), str(operation.member)
+        exchange = self.history.messages.get(operation.index)
+        node = str(operation.member)
         if not exchange or self.was_node_stopped(operation):
             return finding._replace(advice=f"A fault had stopped {node} then.")
         given_up_ns = operation.completed or self.end_ns

@@ -41,7 +41,10 @@ class Run:
         """`report_phase` is called with a few words whenever a phase begins."""
         streams = RandomStreams(options.seed)
         self.network = Network(host, options, streams.network)
-        self._host, self._loop, self._options, self._report_phase = host, host.loop, options, report_phase
+        self._host = host
+        self._loop = host.loop
+        self._options = options
+        self._report_phase = report_phase
         self._services = Services(self.network, host.loop, streams.stream("services"))
         self._nemesis = Nemesis(host, self.network, options.seed, self._restart)
         self._workload = WORKLOADS[options.workload](options, streams.clients)
@@ -98,7 +101,8 @@ class Run:
 
     def _add_client(self, node: str) -> None:
         """Adds a client of the node, with the next number, whose operations go into the history."""
-        number, timeout_ns = len(self._clients), self._workload.timeout_ns
+        number = len(self._clients)
+        timeout_ns = self._workload.timeout_ns
         self._clients.append(Client(number, node, self.network, self._loop, timeout_ns, self._history))
 
     def _start(self) -> None:
@@ -141,7 +145,8 @@ class Run:
 
     def _require_success(self, admin: Client, request: Request) -> ClientScript:
         """Sends a set-up request. Raises NodeError unless it succeeds or a fault interrupted it."""
-        node, kind = admin.node, request.rpc.type
+        node = admin.node
+        kind = request.rpc.type
         began_ns = admin.now
         reply = yield request
         if reply.outcome == "ok":
@@ -151,7 +156,8 @@ class Run:
         if reply.answered:
             raise NodeError(node, f"{node} answered {kind} with {reply.error}: it must reply with {kind}_ok")
         assert admin.request
-        log, unfinished = self._host.logs.get(node), self._host.unfinished_line(node)
+        log = self._host.logs.get(node)
+        unfinished = self._host.unfinished_line(node)
         silence = explain_silence(admin.request, admin.now, self.network.journal, log, unfinished)
         raise NodeError(
             node,
@@ -163,7 +169,8 @@ class Run:
 
     def _offer_load(self, faults: Sequence[Fault]) -> None:
         """Runs the load and the faults until the time limit, then heals all and waits for open requests."""
-        options, loop = self._options, self._loop
+        options = self._options
+        loop = self._loop
         self._report_phase(f"{options.time_limit:g} s of load")
         self._load_ends_ns = loop.now + int(options.time_limit * SECOND)
         self._nemesis.schedule(faults)

@@ -41,7 +41,8 @@ def explain_silence(
 
     `unfinished` is what the node has printed since its last newline.
     """
-    node, request_body = request.dest, read_body(request.origin, request.body)
+    node = request.dest
+    request_body = read_body(request.origin, request.body)
     kind = request_body["type"]
     later = journal.messages[request.id + 1 : request.id + _MESSAGES_SEARCHED]
     meanwhile = [message for message in later if message.sent_ns < given_up_ns]

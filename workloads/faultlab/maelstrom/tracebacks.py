@@ -101,7 +101,8 @@ def _match_python(texts: Sequence[str], start: int) -> _Match | None:
     """
     if not _PYTHON_START.match(texts[start]):
         return None
-    found, others = None, 0
+    found = None
+    others = 0
     for index in range(start + 1, len(texts)):
         text = _PYTHON_GROUP_MARGIN.sub("", texts[index])
         if text.startswith(" "):
@@ -136,9 +137,11 @@ def _match_rust(texts: Sequence[str], start: int) -> _Match | None:
     """Returns the message and end of a Rust panic that begins at line `start`, or None."""
     if not (found := _RUST_START.match(texts[start])):
         return None
-    text, end = found["error"], start + 1
+    text = found["error"]
+    end = start + 1
     if text.endswith(":") and end < len(texts):  # Since Rust 1.73 the message has a line of its own.
-        text, end = f"{text} {texts[end]}", end + 1
+        text = f"{text} {texts[end]}"
+        end = end + 1
     return _Match(text, _skip_frames(texts, end, _RUST_FRAME))
 
 

@@ -181,7 +181,8 @@ class AdminServer(Generic[EventT]):
         Lets the events expire that it has delivered more than `KEEP_DELIVERED_S` ago.
         """
         events = self._member.events
-        delivered_id, expires_at_s = 0, time.monotonic()
+        delivered_id = 0
+        expires_at_s = time.monotonic()
         encode = msgspec.json.Encoder().encode
         stopping: asyncio.Future[Any] = asyncio.ensure_future(self._stopping.wait())
         try:
@@ -202,7 +203,8 @@ class AdminServer(Generic[EventT]):
                         continue
                     if time.monotonic() >= expires_at_s:
                         events.expire(delivered_id)
-                        delivered_id, expires_at_s = after, time.monotonic() + KEEP_DELIVERED_S
+                        delivered_id = after
+                        expires_at_s = time.monotonic() + KEEP_DELIVERED_S
                     await self._wait(added, stopping, response)
         finally:
             stopping.cancel()

@@ -39,7 +39,9 @@ class MemberShell(ABC):
     def __init__(
         self, log: logging.Logger, address: PeerAddress, listen: str, components: Components
     ) -> None:
-        self._logger, self._ports, self._listen = log, address, listen
+        self._logger = log
+        self._ports = address
+        self._listen = listen
         self._components = components
         self._admin: AdminServer[MemberEvent] | None = None
 
@@ -60,7 +62,8 @@ class MemberShell(ABC):
 
         Raises ListenError if a port cannot be opened.
         """
-        components, ports = self._components, self._ports
+        components = self._components
+        ports = self._ports
         await components.transport.start(self._listen, ports.peer_port)
         for port, server in components.servers.items():
             await server.start(self._listen, port)
@@ -100,7 +103,8 @@ class MemberShell(ABC):
         """Renders the Prometheus metrics: the subclass's own, and those that all members have."""
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
         components = self._components
-        links, servers = components.transport.links.values(), components.servers.values()
+        links = components.transport.links.values()
+        servers = components.servers.values()
         gauges, counters, labelled = self.collect_own_metrics()
         gauges = {
             **gauges,

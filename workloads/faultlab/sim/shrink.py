@@ -87,7 +87,8 @@ def _ddmin(
             if not budget.spend():
                 return items, False
             if fails(candidate):
-                items, has_shrunk = candidate, True
+                items = candidate
+                has_shrunk = True
             else:
                 offset += size
         # Removing one item may make another unnecessary, so single items are retried until all are needed.

@@ -204,7 +204,8 @@ class Simulation(Generic[NodeT]):
             machine.backlog.append((process, self._tick, (process, due_ns)))
             return
         tick_ns = machine.clock.to_simulation_ns(self._tick_ns)
-        next_ns, count = due_ns + tick_ns, 1
+        next_ns = due_ns + tick_ns
+        count = 1
         if self.loop.now >= next_ns:
             missed = (self.loop.now - due_ns) // tick_ns
             next_ns += missed * tick_ns
@@ -214,7 +215,8 @@ class Simulation(Generic[NodeT]):
 
     def _create_machine(self, name: str) -> Machine[NodeT]:
         """Returns a new machine whose clocks have a random drift and random offsets."""
-        rng, drift = self.streams.clocks, self._drift
+        rng = self.streams.clocks
+        drift = self._drift
         clock = MachineClock(
             self.loop, 1 + rng.uniform(-drift, drift), rng.randrange(10**12), rng.randrange(2000 * MS)
         )

@@ -26,7 +26,8 @@ def package_of(system: str) -> str:
 
     Returns `faultlab.NAME` if the package exists only there.
     """
-    here, earlier = f"{__name__}.{system}", f"faultlab.{system}"
+    here = f"{__name__}.{system}"
+    earlier = f"faultlab.{system}"
     # The guides of earlier releases had users put their system directly into `faultlab`.
     return earlier if not _is_package(here) and _is_package(earlier) else here
 

@@ -225,7 +225,8 @@ class ClockInjector:
         """Shifts the pod's clocks now or, if its failpoint is still to come, arms or renews a tracer to wait
         for it. Returns the injection's state, with a message on failure.
         """
-        names, key = _Names(injection.id, owner, pod), Note.of(owner, injection, pod).key
+        names = _Names(injection.id, owner, pod)
+        key = Note.of(owner, injection, pod).key
         trigger = get_pending_trigger(injection.trigger, pod)
         if trigger is None or self._get_reached_unix_ns(key) or isinstance(container, ContainerNotFound):
             return self._shift(owner, injection, pod, container)
@@ -259,7 +260,8 @@ class ClockInjector:
 
         First ends the existing shift if its container or settings have changed.
         """
-        names, note = _Names(injection.id, owner, pod), Note.of(owner, injection, pod, time.monotonic_ns())
+        names = _Names(injection.id, owner, pod)
+        note = Note.of(owner, injection, pod, time.monotonic_ns())
         key = note.key
         shift = self._shifts.get(key)
         if shift is not None and (

@@ -91,7 +91,8 @@ class ClockProbe:
         if self._process is not None:
             self._process.kill()
             self._process.communicate()
-            self._process, self._ready = None, False
+            self._process = None
+            self._ready = False
 
     def _read_line(self, deadline: float) -> bytes:
         """Returns the reader's next line, or empty bytes if none comes in time or the reader has ended."""

@@ -102,7 +102,8 @@ def _expire(container: Container, note: Note) -> list[Vdso]:
     for vdso, patch in _iter_patches(container):
         if patch is None or patch.note != note:
             continue
-        settings, now = patch.settings, time.monotonic_ns()
+        settings = patch.settings
+        now = time.monotonic_ns()
         if settings.until > now + END_LEAD_NS:
             settings = settings.with_deadline(now + END_LEAD_NS)
             memory.write(vdso.process, *make_deadline_write(patch.address, settings))

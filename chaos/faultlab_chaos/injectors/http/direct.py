@@ -97,7 +97,8 @@ class DirectConnections:
 
         Raises KernelRefused if a connection cannot be ended.
         """
-        earlier, self._known = self._known, {}
+        earlier = self._known
+        self._known = {}
         due: list[TcpSocket] = []
         for connection in self._iter_connections():
             if connection.is_local and connection.socket.id not in earlier:
@@ -133,7 +134,8 @@ class DirectConnections:
         if current is None or current.state != ESTABLISHED:
             del self._known[listed.id]
             return
-        connection, known = _parse_connection(current), self._known[listed.id]
+        connection = _parse_connection(current)
+        known = self._known[listed.id]
         self._count_new_bytes(connection, known)
         if not _is_due(connection, known, now_s):
             return

@@ -56,14 +56,21 @@ from faultlab_chaos.netlink import (
 NAME_PREFIX: Final = "faultlab-http-"
 _MAX_CLOSED_MS: Final = 1000
 """How long a stopped agent can keep callers away from a restarted server."""
-_LEASED, _CLOSED = "leased", "closed"
-_INET, _PREROUTING, _INPUT = 1, 0, 1
-_META_IIF, _META_NFPROTO, _META_L4PROTO = 4, 15, 16
+_LEASED = "leased"
+_CLOSED = "closed"
+_INET = 1
+_PREROUTING = 0
+_INPUT = 1
+_META_IIF = 4
+_META_NFPROTO = 15
+_META_L4PROTO = 16
 _PORT_TYPE: Final = 13
 _SECOND_REGISTER: Final = 2
 _REJECT_WITH_TCP_RESET: Final = 1
 _LOOPBACK_INDEX: Final = 1
-_TCP_FLAGS_OFFSET, _SYN, _SYN_AND_ACK = 13, b"\x02", b"\x12"
+_TCP_FLAGS_OFFSET = 13
+_SYN = b"\x02"
+_SYN_AND_ACK = b"\x12"
 _BACKLOG: Final = 4096
 
 

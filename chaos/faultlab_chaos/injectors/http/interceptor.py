@@ -83,7 +83,9 @@ class Interceptor:
         self.table = ""
         self.relay_pid = 0
         self.failure = ""
-        self._namespace, self._target, self._on_end = namespace, target, on_end
+        self._namespace = namespace
+        self._target = target
+        self._on_end = on_end
         self._thread = threading.Thread(target=self._run, name="interceptor", daemon=True)
         self._skip_drain = threading.Event()
         self._counts = RelayCounts()
@@ -94,7 +96,8 @@ class Interceptor:
         self._leases: dict[LeaseKey, Lease] = {}
         self._stats: dict[LeaseKey, _LeaseStats] = {}
         self._requested_generation = self._applied_generation = 0
-        self._is_starting, self._is_retired = True, False
+        self._is_starting = True
+        self._is_retired = False
 
     @property
     def leases(self) -> dict[LeaseKey, Lease]:
@@ -161,7 +164,8 @@ class Interceptor:
 
     def _make_state(self, key: LeaseKey) -> InjectionState:
         """Returns a lease's state, which counts as applied once the relay serves it and has not failed."""
-        lease, stats = self._leases.get(key), self._stats.get(key)
+        lease = self._leases.get(key)
+        stats = self._stats.get(key)
         problem = self.failure or ("" if stats else STARTING_MESSAGE)
         remaining_ms = 0 if lease is None else max(0, int((lease.until_s - time.monotonic()) * 1000))
         state = InjectionState(
@@ -186,7 +190,8 @@ class Interceptor:
 
     def _start(self, stack: ExitStack) -> _Components:
         """Creates the connection tracker, the diversion and the relay, and has `stack` close them."""
-        port, with_loopback = self._target.port, self._target.with_loopback
+        port = self._target.port
+        with_loopback = self._target.with_loopback
         direct = stack.enter_context(closing(DirectConnections(port, with_loopback=with_loopback)))
         diversion = stack.enter_context(closing(Diversion(port, with_loopback=with_loopback)))
         self.table = diversion.name
@@ -265,7 +270,8 @@ class Interceptor:
 
     def _start_stats(self, direct: DirectConnections) -> _LeaseStats:
         """Returns the statistics for a new lease, with the current totals as their baseline."""
-        baseline, report = _compute_totals(self._counts, direct), RelayReport(self._target.port)
+        baseline = _compute_totals(self._counts, direct)
+        report = RelayReport(self._target.port)
         return _LeaseStats(secrets.randbits(48), time.monotonic(), baseline, self._counts.cpu_seconds, report)
 
     def _publish(
@@ -286,7 +292,9 @@ class Interceptor:
         """
         for key in self._stats.keys() - stats_by_lease.keys():
             self._on_end(replace(self._make_state(key), applied=False, message="", lease_remaining_ms=0))
-        self._stats, self._applied_generation, self._is_starting = stats_by_lease, generation, False
+        self._stats = stats_by_lease
+        self._applied_generation = generation
+        self._is_starting = False
         self._changed.notify_all()
 
     def _drain(self, relay: RelayClient) -> None:

@@ -22,7 +22,8 @@ from faultlab_chaos.shaping import ruleset
 from faultlab_chaos.shaping.ruleset import Device
 from faultlab_chaos.traffic import dns
 
-_SENDER, _RECEIVER = "192.0.2.1", "192.0.2.2"
+_SENDER = "192.0.2.1"
+_RECEIVER = "192.0.2.2"
 _LOAD_MODULES_ADVICE: Final = (
     f"use Linux 5.12 or later, and on the node run `modprobe -a {' '.join(SHAPING_MODULES)}`"
 )

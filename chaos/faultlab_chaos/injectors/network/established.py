@@ -18,7 +18,8 @@ def reset_established(peer_addresses: Collection[str], ports: Collection[int]) -
 
     Empty `ports` mean all ports. Raises KernelRefused if a connection is still established afterwards.
     """
-    peers, count = set(map(ip_address, peer_addresses)), 0
+    peers = set(map(ip_address, peer_addresses))
+    count = 0
     try:
         with closing(Netlink(sock_diag.SOCK_DIAG)) as netlink:
             covered: dict[int, sock_diag.TcpSocket] = {}

@@ -20,7 +20,8 @@ from faultlab_chaos.traffic import dns
 
 _RTM_GETADDR: Final = 22
 _ADDRESS_HEADER_BYTES: Final = 8
-_IFA_ADDRESS, _IFA_LOCAL = 1, 2
+_IFA_ADDRESS = 1
+_IFA_LOCAL = 2
 
 
 def check(injection_id: str, hosts: ExternalHosts) -> None:

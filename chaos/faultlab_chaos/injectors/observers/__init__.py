@@ -42,7 +42,8 @@ def _measure_activity(container: Container, request: Observe) -> dict[str, float
     If it has its own cgroups, also returns the cores and bytes that foreign processes use there.
     """
     cpu, memory = (Cgroups().find_own(container, controller) for controller in ("cpu", "memory"))
-    before, began = _read_foreign_cpu_times(container, cpu), time.monotonic()
+    before = _read_foreign_cpu_times(container, cpu)
+    began = time.monotonic()
     samples = [read_process_state(container.pid)]
     while time.monotonic() - began < request.window_ms / 1000:
         time.sleep(_SAMPLE_S)

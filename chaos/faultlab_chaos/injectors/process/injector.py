@@ -126,7 +126,8 @@ class ProcessInjector:
             pod = key[2]
             target = self._targets.setdefault(key, _Target(kill=_kills(injection, pod)))
             trigger = injection.trigger or (Trigger(UNNAMED) if injection.mark else None)
-            target.trigger, target.error = get_pending_trigger(trigger, pod), ""
+            target.trigger = get_pending_trigger(trigger, pod)
+            target.error = ""
             inject = self._kill if target.kill else self._pause
             if injection.children:
                 inject = self._kill_child

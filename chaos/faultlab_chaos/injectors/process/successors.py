@@ -82,7 +82,8 @@ class SuccessorWatcher:
     def renew(self, watch: Watch, lease_ms: int, *, exit_hidden: bool) -> None:
         """Extends the lease of a watch and of its paused successor, and wakes the search if it is vacant."""
         with self._lock:
-            watch.until, watch.exit_hidden = time.monotonic() + lease_ms / 1000, exit_hidden
+            watch.until = time.monotonic() + lease_ms / 1000
+            watch.exit_hidden = exit_hidden
             if watch.attachment is not None:
                 watch.attachment.renew(lease_ms)
             if watch.is_vacant:
@@ -116,7 +117,8 @@ class SuccessorWatcher:
 
     def _poll(self) -> float:
         """Pauses new containers that match a watch, and returns the seconds until the next poll."""
-        now, listed = time.monotonic(), self._finder.list_ids()
+        now = time.monotonic()
+        listed = self._finder.list_ids()
         watches = [watch for watch in self._watches if watch.until > now]
         self._settled &= listed
         for container_id in listed - self._settled:

@@ -94,7 +94,8 @@ class Cgroups:
         Raises KernelRefused unless this container and those that are already `stressed` would all reach their
         limits before the node runs out of memory.
         """
-        found, reserved = self._read_limit(container), 0
+        found = self._read_limit(container)
+        reserved = 0
         for other in set(stressed) - {container}:
             with suppress(KernelRefused):  # It has ended.
                 reserved += self._read_limit(other).unused

@@ -67,7 +67,8 @@ class Direction:
 
     def pass_body(self, body: Body) -> Steps:
         """Moves a body unchanged from the source to the sink. Raises InputEnded if it is cut short."""
-        source, sink = self.source, self.sink
+        source = self.source
+        sink = self.sink
         while not body.done:
             if source.inbox and not sink.full:
                 sink.outbox += source.take(body.feed(source.inbox))

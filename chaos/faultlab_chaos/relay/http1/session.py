@@ -105,7 +105,8 @@ class Http1(Session):
 
     def _carry_requests(self) -> Steps:
         """Relays the caller's requests one by one, and passes on unparsed whatever follows the last one."""
-        link, up = self._link, self._up
+        link = self._link
+        up = self._up
         try:
             while self._reading:
                 if len(self._exchanges) < _MAX_PIPELINED and (head := up.read_head()):
@@ -131,7 +132,8 @@ class Http1(Session):
 
         After a CONNECT or an upgrade request, waits for the response before returning.
         """
-        link, up = self._link, self._up
+        link = self._link
+        up = self._up
         body = make_body(head)
         plan, response_plan = link.rules.admit(link.address, head.method, head.target, head.fields)
         exchange = _Exchange(head, body, response_plan)
@@ -175,7 +177,9 @@ class Http1(Session):
 
     def _change_request(self, exchange: _Exchange, plan: Plan) -> Steps:
         """Forwards a request to the server with the headers and body that the plan prescribes."""
-        up, head, body = self._up, exchange.request, exchange.body
+        up = self._up
+        head = exchange.request
+        body = exchange.body
         new_body = None
         if change := plan.decide_body_change(possible=head.method != b"CONNECT"):
             if head.expects_continue and not self._exchanges:
@@ -222,7 +226,8 @@ class Http1(Session):
 
         After an upgrade, or anything that is not an expected response, passes on the rest unparsed.
         """
-        link, down = self._link, self._down
+        link = self._link
+        down = self._down
         server = link.server
         try:
             while not self._upgraded:
@@ -250,7 +255,10 @@ class Http1(Session):
 
         Raises Close if the connection cannot be used afterwards.
         """
-        link, down, request, plan = self._link, self._down, exchange.request, exchange.plan
+        link = self._link
+        down = self._down
+        request = exchange.request
+        plan = exchange.plan
         if plan is not None and exchange.ending is not None:
             while link.caller.full:
                 yield
@@ -266,7 +274,8 @@ class Http1(Session):
         switches = head.status == 101 or (request.method == b"CONNECT" and head.status < 300)
         has_body = may_have_body(request.method, head.status) and not switches
         body = make_body(head) if has_body else Body(0)
-        headers, new_body = head.headers, None
+        headers = head.headers
+        new_body = None
         if plan is not None:
             if plan.delay_s() > 0:
                 yield from down.alarm.wait_for_delay(plan)

@@ -88,8 +88,10 @@ class Call:
 
     def _carry_request(self) -> Steps:
         """Applies the matching rules to the request, and then forwards, answers or resets it."""
-        link, caller = self._link, self.caller
-        head, new_body = caller.head or [], None
+        link = self._link
+        caller = self.caller
+        head = caller.head or []
+        new_body = None
         fields = to_fields(head)
         if b":authority" in fields:
             fields.setdefault(b"host", fields[b":authority"])
@@ -162,7 +164,8 @@ class Call:
         The headers wait for that, since clients retry only calls without any headers. They do not wait long,
         since the client of a stream may need them before it sends.
         """
-        alarm, deadline = self._new_alarm(), self._link.now() + MAX_HOLDBACK_S
+        alarm = self._new_alarm()
+        deadline = self._link.now() + MAX_HOLDBACK_S
         head_sent = False
         while not server.data and not server.ended:
             if server.reset_code is not None:
@@ -212,7 +215,8 @@ class Call:
         change = plan.decide_body_change(possible=has_body)
         if change == "patch":
             source.widen_window(MAX_PATCHED_BODY)
-            alarm, deadline = self._new_alarm(), self._link.now() + MAX_HOLDBACK_S
+            alarm = self._new_alarm()
+            deadline = self._link.now() + MAX_HOLDBACK_S
             while source.receiving and len(source.data) <= MAX_PATCHED_BODY and not alarm.is_due(deadline):
                 yield
             old_body = bytes(source.data) if source.ended else None
@@ -227,7 +231,8 @@ class Call:
         then cancels the server's stream. Marks the call as answered by the relay.
         """
         server.discard()
-        alarm, deadline = self._new_alarm(), self._link.now() + MAX_HOLDBACK_S
+        alarm = self._new_alarm()
+        deadline = self._link.now() + MAX_HOLDBACK_S
         while server.receiving and not alarm.is_due(deadline):
             yield
         self.answers_itself = True

@@ -214,7 +214,8 @@ class Leg:
 
     def greet(self, settings: dict[int, int]) -> None:
         """Sends the initial SETTINGS and window, followed by the frames that were waiting for them."""
-        waiting, self.output = self.output, self.peer.outbox
+        waiting = self.output
+        self.output = self.peer.outbox
         self.greeted = True
         self.send(SettingsFrame(0, {**settings, SettingsFrame.INITIAL_WINDOW_SIZE: STREAM_WINDOW}))
         self.send(WindowUpdateFrame(0, _CONNECTION_WINDOW - _DEFAULT_WINDOW))
@@ -302,11 +303,13 @@ class Leg:
         """Sends headers on the stream `number`, as a HEADERS frame and any CONTINUATION frames needed."""
         block = self._block_prefix + encode(headers)
         self._block_prefix = b""
-        kind, flags = HeadersFrame.type, _END_STREAM if end else 0
+        kind = HeadersFrame.type
+        flags = _END_STREAM if end else 0
         while len(block) > _MAX_FRAME:
             self.write_frame(kind, flags, number, block[:_MAX_FRAME])
             block = block[_MAX_FRAME:]
-            kind, flags = ContinuationFrame.type, 0
+            kind = ContinuationFrame.type
+            flags = 0
         self.write_frame(kind, flags | _END_HEADERS, number, block)
 
     def write_frame(self, kind: int, flags: int, number: int, payload: bytes | bytearray) -> None:
@@ -333,7 +336,9 @@ class Leg:
             raise ProtocolViolation(Code.ENHANCE_YOUR_CALM)
         if "END_HEADERS" not in frame.flags:
             return None
-        block, self._block, self._unfinished = bytes(self._block), bytearray(), None
+        block = bytes(self._block)
+        self._block = bytearray()
+        self._unfinished = None
         try:
             return first, self._decoder.decode(block)
         except hpack.OversizedHeaderListError:

@@ -212,7 +212,8 @@ class Http2(Session):
         If the caller has ended, finishes sending to the server. If the server has ended, raises Close or
         Reset once no complete response is left to deliver.
         """
-        caller, server = self._link.caller, self._link.server
+        caller = self._link.caller
+        server = self._link.server
         calls = self._calls[self._caller].values()
         if caller.ended and not self._cancelled:
             # A caller that only shuts down its sending side still gets the answers that need nothing more.
@@ -397,7 +398,8 @@ class Http2(Session):
         while self._ready or (self._queued and self._server_has_room()):
             if not self._ready:
                 self._wake(next(iter(self._queued)))
-            ready, self._ready = self._ready, {}
+            ready = self._ready
+            self._ready = {}
             for call in ready:
                 self._step_call(call)
 

@@ -19,16 +19,24 @@ _CALLS = {
     "inotify_init1": 26, "mmap": 222, "mprotect": 226, "rt_sigprocmask": 135, "clock_gettime": 113,
     "rt_sigreturn": 139, "munmap": 215, "mremap": 216, "pkey_mprotect": 288, "io_uring_setup": 425,
 }  # fmt: skip
-_NO_SUCH_CALL, _SKIP = 0xFFFF, -1
+_NO_SUCH_CALL = 0xFFFF
+_SKIP = -1
 
 _X0, _X8, _PC, _PSTATE = 0, 8, 32, 33  # struct user_pt_regs
 _BRANCH_TYPE = 0b11 << 10
 """The bits of pstate that demand a landing pad after an indirect branch."""
 _FLOATS, _SYSTEM_CALL, _SVE = 2, 0x404, 0x405  # register sets
-_FLOATS_BYTES, _FLOATS_MAGIC, _MAX_SVE_BYTES = 528, 0x46508001, 9216
+_FLOATS_BYTES = 528
+_FLOATS_MAGIC = 0x46508001
+_MAX_SVE_BYTES = 9216
 
-_SVC, _RET, _MOV_SP_X0 = 0xD4000001, 0xD65F03C0, 0x9100001F
-_BTI_C, _BTI_JC, _PACIASP, _PACIBSP = 0xD503245F, 0xD50324DF, 0xD503233F, 0xD503237F
+_SVC = 0xD4000001
+_RET = 0xD65F03C0
+_MOV_SP_X0 = 0x9100001F
+_BTI_C = 0xD503245F
+_BTI_JC = 0xD50324DF
+_PACIASP = 0xD503233F
+_PACIBSP = 0xD503237F
 _PC_RELATIVE = (
     (0x7C000000, 0x14000000),  # b, bl
     (0x7C000000, 0x34000000),  # cbz, cbnz, tbz, tbnz
@@ -88,9 +96,11 @@ class Arm64(Architecture):
         The code is a `struct rt_sigframe` from `uc_stack` on, with the instructions in the padding after the
         mask.
         """
-        registers, floats = thread.registers(), thread.read_set(_FLOATS, _FLOATS_BYTES)
+        registers = thread.registers()
+        floats = thread.read_set(_FLOATS, _FLOATS_BYTES)
         stack = b"\xff" * 24  # Invalid, so the signal stack stays as it is; and a mask of all signals.
-        start, before_stack = len(stack) + 8, 144
+        start = len(stack) + 8
+        before_stack = 144
         code = _pack_instructions(
             _SVC,
             # A handler could not run on this frame, which is read-only.
@@ -112,7 +122,8 @@ class Arm64(Architecture):
         frame += struct.pack("<II8s512s8x", _FLOATS_MAGIC, _FLOATS_BYTES, floats[512:520], floats[:512])
         padding = -scratch % 16
         registers[: len(arguments)] = arguments
-        registers[_X8], registers[_PC] = number, scratch + padding + start
+        registers[_X8] = number
+        registers[_PC] = scratch + padding + start
         registers[_PSTATE] &= ~_BRANCH_TYPE
         return bytes(padding) + frame, registers
 
@@ -152,7 +163,8 @@ class Arm64(Architecture):
         If the hooked instruction is PC-relative and no jump, the code makes the system call instead.
         """
         site = self.find_hook(image, function).site
-        kept, at = image[function:site], at + site - function
+        kept = image[function:site]
+        at = at + site - function
         if (target := self.decode_jump_target(image, site)) is not None:
             return kept + self.encode_jump(at, target)
         if any(_read_word(image, site) & mask == value for mask, value in _PC_RELATIVE):

@@ -66,7 +66,8 @@ class X86_64(Architecture):
     def fail_call(self, thread: Thread, error: int) -> None:
         """Skips the system call that is being entered, and puts `-error` in rax as its result."""
         registers = thread.registers()
-        registers[_ORIG_RAX], registers[_RAX] = -1, -error
+        registers[_ORIG_RAX] = -1
+        registers[_RAX] = -error
         thread.set_registers(registers)
 
     def postpone_call(self, thread: Thread) -> list[int]:
@@ -83,7 +84,9 @@ class X86_64(Architecture):
         """Returns code for `scratch` that makes a system call and recovers, and the registers to run it."""
         registers = thread.registers()
         code = struct.pack("<q", mask) + _SYSCALL + self._build_recovery(registers, mask_address=scratch)
-        registers[_RIP], registers[_RAX], registers[_ORIG_RAX] = scratch + _MASK_BYTES, number, -1
+        registers[_RIP] = scratch + _MASK_BYTES
+        registers[_RAX] = number
+        registers[_ORIG_RAX] = -1
         for register, argument in zip(_ARGUMENTS, arguments, strict=False):
             registers[register] = argument
         return code, registers
@@ -113,7 +116,8 @@ class X86_64(Architecture):
 
         Raises KernelRefused for an unknown instruction.
         """
-        prologue, moved = image[function : function + 32], 0
+        prologue = image[function : function + 32]
+        moved = 0
         while moved < self.jump_bytes:
             instruction = next((movable for movable in _MOVABLE if prologue.startswith(movable, moved)), None)
             if instruction is None:

@@ -30,7 +30,10 @@ class FlipBits(Effect):
         worker.
         """
         super().__init__(process)
-        self._path, self._volumes, self._bits, self._every_s = path, volumes, bits, every_s
+        self._path = path
+        self._volumes = volumes
+        self._bits = bits
+        self._every_s = every_s
         self._random = Random(seed + done)
         self._flipped: set[tuple[str, int, int]] = set()
         self.problem = "" if done else f"no file with data matches {path} on its volumes"
@@ -69,7 +72,8 @@ class FlipBits(Effect):
             for _ in range(_MAX_DRAWS):
                 if not limit:
                     break
-                offset, bit = self._random.randrange(limit), self._random.randrange(8)
+                offset = self._random.randrange(limit)
+                bit = self._random.randrange(8)
                 rest = os.pread(file, _SECTOR - offset % _SECTOR, offset)
                 if not any(rest):
                     limit = offset

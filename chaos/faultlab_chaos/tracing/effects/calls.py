@@ -39,14 +39,18 @@ class FileCalls(Effect):
         seed: int,
     ) -> None:
         super().__init__(process)
-        self.delay_s, self.error = delay_s, error
+        self.delay_s = delay_s
+        self.error = error
         self.problem = f"no {' or '.join(calls)} under {path} has been affected yet"
-        self._path, self._share, self._random = path, share, Random(seed)
+        self._path = path
+        self._share = share
+        self._random = Random(seed)
         self._requested_calls = frozenset(chain.from_iterable(_CALLS[name] for name in calls))
         self.intercepts = (
             self._requested_calls | syscalls.WRITES if "fsync" in calls else self._requested_calls
         )
-        self._credit, self._threshold = 0.0, self._random.random()
+        self._credit = 0.0
+        self._threshold = self._random.random()
 
     def selects(self, call: Call) -> bool:
         """Returns whether to disturb this call.
@@ -63,7 +67,8 @@ class FileCalls(Effect):
         self._credit += self._share
         if self._credit <= self._threshold:
             return False
-        self._credit, self._threshold = self._credit - 1, self._random.random()
+        self._credit = self._credit - 1
+        self._threshold = self._random.random()
         if self.delay_s:
             self.counters["affected"] += 1
         if self.delay_s > _STALL_S:

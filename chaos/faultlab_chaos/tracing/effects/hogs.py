@@ -36,7 +36,8 @@ class _Hogs(Effect):
         """Updates the counters for the time since the last sample, and schedules the next sample."""
         self.counters["seconds"] += now - self._sampled_at
         self._sample(now - self._sampled_at)
-        self._sampled_at, self.wake_at = now, now + (FIRST_SAMPLE_S if self.problem else SAMPLE_S)
+        self._sampled_at = now
+        self.wake_at = now + (FIRST_SAMPLE_S if self.problem else SAMPLE_S)
 
     def end(self) -> None:
         """Takes a last sample, and then kills and reaps the child processes."""
@@ -63,7 +64,8 @@ class _Hogs(Effect):
         """
         self._sampled_at = time.monotonic()
         start_reader, start_writer = os.pipe()
-        worker, hog = os.getpid(), os.fork()
+        worker = os.getpid()
+        hog = os.fork()
         if not hog:
             _run_child(worker, start_reader, work)
         self._hogs[hog] = pidfd_open(hog)
@@ -126,7 +128,8 @@ class MemoryHog(_Hogs):
     ) -> None:
         """`events` and `pod_events` are the files that count `oom_kill` for the container and for its pod."""
         super().__init__(process, cgroups)
-        self._size, self._limit = size, limit
+        self._size = size
+        self._limit = limit
         self._oom_kills = OomKills(events, pod_events)
         self._kills_before = self._own_bytes = 0
 
@@ -140,7 +143,8 @@ class MemoryHog(_Hogs):
         # A kill that was counted before, such as the hog's, does not explain this exit.
         new_kills = self._oom_kills.count() - self._kills_before - self.counters["hogKills"]
         if exit_code in (-signal.SIGKILL, 128 + signal.SIGKILL) and new_kills > 0:
-            self.counters["memberKills"], self.problem = 1, ""
+            self.counters["memberKills"] = 1
+            self.problem = ""
 
     def _sample(self, elapsed_s: float) -> None:
         """Adds up the memory taken, and clears `problem` once the hog has 90 % of it or was OOM-killed."""
@@ -148,7 +152,8 @@ class MemoryHog(_Hogs):
         taken = max(0, resident - self._own_bytes)
         kills = self._oom_kills.count() - self._kills_before  # Each time, to tell a sidecar's kills apart.
         if not resident and kills > 0:
-            self.counters["hogKills"], self.problem = 1, ""
+            self.counters["hogKills"] = 1
+            self.problem = ""
         elif taken >= 0.9 * self._size:
             self.problem = ""
         self.counters["takenByteSeconds"] += taken * elapsed_s

@@ -14,7 +14,8 @@ class OomKills:
         """`events` and `pod_events` are the files that count `oom_kill` in the container's and the pod's
         cgroup.
         """
-        self._events, self._pod_events = events, pod_events
+        self._events = events
+        self._pod_events = pod_events
         self._in_pod = _read_oom_kills(pod_events)
         self._in_container = self._before = _read_oom_kills(events) or 0
 

@@ -92,9 +92,11 @@ class Throttle(Effect):
             # On a busy node a thread may not even get the CPU to stop; it does not run then either.
             self._held_s = now - self._period_began
             self._seen_stopped |= read_status(self.process).get("State", "").startswith("t")
-            self.holding, self.wake_at = False, now + (1 - self._total_share) * PERIOD_S
+            self.holding = False
+            self.wake_at = now + (1 - self._total_share) * PERIOD_S
             return
-        period_s, used_s = now - self._period_began, self._meter.read_s()
+        period_s = now - self._period_began
+        used_s = self._meter.read_s()
         for throttle in self._active if self._seen_stopped else ():
             throttle.problem = ""
             throttle.counters["seconds"] += period_s
@@ -118,4 +120,5 @@ class Throttle(Effect):
     def _begin_period(self, now: float) -> None:
         """Stops the threads, and schedules their release after the total share plus any time owed."""
         self._period_began = now
-        self.holding, self.wake_at = True, now + max(0.001, self._total_share * PERIOD_S + self._owed_s)
+        self.holding = True
+        self.wake_at = now + max(0.001, self._total_share * PERIOD_S + self._owed_s)

@@ -32,13 +32,15 @@ _MAX_REMEMBERED = 4096
 _SCAN_EVERY_S = 1.0
 _MAX_SCAN_SHARE = 0.02
 """The maximum share of the tracer's time for regular scans, during which the container's calls wait."""
-_MS_SYNC, _FALLOC_KEEP_SIZE = 0x4, 0x1
+_MS_SYNC = 0x4
+_FALLOC_KEEP_SIZE = 0x1
 _CALL_WILL_FAIL = (errno.ENOENT, errno.EFAULT, errno.ESRCH)
 """The errors that mean the traced call will fail too: a closed descriptor, a bad address, or a dead thread.
 """
 
 _WRITES = syscalls.WRITES | requests.COPIES
-_MMAP, _MUNMAP = look_up_numbers("mmap"), look_up_numbers("munmap")
+_MMAP = look_up_numbers("mmap")
+_MUNMAP = look_up_numbers("munmap")
 _PROTECTS = look_up_numbers("mprotect", "pkey_mprotect")
 _CHANGES_MAPPING = _PROTECTS | _MUNMAP | look_up_numbers("mremap")
 
@@ -156,7 +158,8 @@ class LoseUnsynced(Effect):
 
     def _before_write(self, call: Call) -> None:
         """Records a write in the undo log if it can be undone, and notes a synchronous write as a sync."""
-        write, inode = requests.parse_write(call), read_inode(call.link)
+        write = requests.parse_write(call)
+        inode = read_inode(call.link)
         if write.synchronous:
             self._syncing[call.thread] = inode, None
         if self._can_undo(inode, write) and (entry := self._record(inode, write)):
@@ -334,7 +337,8 @@ class LoseUnsynced(Effect):
         file = OpenFile(call.thread, descriptor & 0xFFFFFFFF)
         if address < 0 or not file.path:
             return
-        writable, inode = bool(protection & mmap.PROT_WRITE), read_inode(file.link)
+        writable = bool(protection & mmap.PROT_WRITE)
+        inode = read_inode(file.link)
         self._mappings.add(
             Mapping(call.thread, address, _round_up_to_pages(length), writable, offset, inode, file.path)
         )

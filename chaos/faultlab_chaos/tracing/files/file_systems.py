@@ -5,7 +5,9 @@ import fcntl
 import os
 from contextlib import suppress
 
-_OVERLAYFS, _BTRFS, _BCACHEFS = 0x794C7630, 0x9123683E, 0xCA451A4E
+_OVERLAYFS = 0x794C7630
+_BTRFS = 0x9123683E
+_BCACHEFS = 0xCA451A4E
 _GET_FLAGS, _SYNC_FLAG = 0x80086601, 0x8  # FS_IOC_GETFLAGS and FS_SYNC_FL
 _libc = ctypes.CDLL(None, use_errno=True)
 

@@ -49,7 +49,8 @@ def read_mappings(thread: int) -> list[Mapping]:
     for start, end, writable, offset, major, minor, number, name in lines:
         path = os.fsdecode(name)
         if not path.startswith(NOT_ON_DISK):
-            address, inode = int(start, 16), (os.makedev(int(major, 16), int(minor, 16)), int(number))
+            address = int(start, 16)
+            inode = (os.makedev(int(major, 16), int(minor, 16)), int(number))
             length = int(end, 16) - address
             found.append(Mapping(thread, address, length, writable == b"w", int(offset, 16), inode, path))
     return found

@@ -23,10 +23,14 @@ _FLAGS_ARGUMENT = dict.fromkeys(syscalls.look_up_numbers("open"), 1) | dict.from
 _MAX_VECTORS = 1024
 _MAX_IOCBS = 65536
 _MAX_PATH = 4096
-_RWF_APPEND, _RWF_NOAPPEND = 0x10, 0x20
+_RWF_APPEND = 0x10
+_RWF_NOAPPEND = 0x20
 _IOCB = struct.Struct("12xIH2xIQQq")
 """The fields rw_flags, opcode, fildes, buf, nbytes and offset of a `struct iocb`."""
-_AIO_PWRITE, _AIO_FSYNC, _AIO_FDSYNC, _AIO_PWRITEV = 1, 2, 3, 8
+_AIO_PWRITE = 1
+_AIO_FSYNC = 2
+_AIO_FDSYNC = 3
+_AIO_PWRITEV = 8
 
 
 class Write(NamedTuple):

@@ -39,7 +39,8 @@ def read_pending_requests(call: Call) -> RingRequests | None:
 
     with open(f"/proc/{call.thread}/fdinfo/{call.descriptor}", "rb") as info:
         description = info.read()
-    count, requests = _COUNT.search(description), _REQUEST.findall(description)
+    count = _COUNT.search(description)
+    requests = _REQUEST.findall(description)
     if count is None or int(count[1]) != len(requests):  # Older kernels do not list them.
         return None
 

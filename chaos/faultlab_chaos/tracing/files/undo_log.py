@@ -29,9 +29,12 @@ class Entry:
     def __init__(
         self, inode: Inode, number: int, byte_range: range, replaced: bytes, size_before: int
     ) -> None:
-        self.inode, self.number = inode, number
-        self.offset, self.length = byte_range.start, byte_range.stop - byte_range.start
-        self.replaced, self.size_before = replaced, size_before
+        self.inode = inode
+        self.number = number
+        self.offset = byte_range.start
+        self.length = byte_range.stop - byte_range.start
+        self.replaced = replaced
+        self.size_before = size_before
 
     @property
     def end(self) -> int:

@@ -42,7 +42,9 @@ class Bundle:
 
     def __init__(self, file: Path, cwd: Path, include: Sequence[str], exclude: Sequence[str]) -> None:
         """Raises CliError for an `include` pattern that matches nothing."""
-        self._file, self._cwd, self._exclude = file, cwd, exclude
+        self._file = file
+        self._cwd = cwd
+        self._exclude = exclude
         self.contents: dict[Path, bytes] = {}
         self.not_sent: dict[Path, Reason] = {}
         """The files, folders and patterns that were found but are not sent, except those that the user
@@ -152,7 +154,8 @@ class Bundle:
         for marker in sorted(markers):
             path = marker / ".empty" if os.path.isdir(marker) else marker
             if path not in self.contents and not self.is_excluded(marker):
-                self.contents[path], self._packed[path] = b"", pack(b"")
+                self.contents[path] = b""
+                self._packed[path] = pack(b"")
 
     def _add_groups(self, candidates: Mapping[Path, list[Path] | None]) -> None:
         """Adds the groups of files that fit, the smallest first, and records the others as not sent.
@@ -183,7 +186,8 @@ class Bundle:
 
         Excluded paths are dropped without a record.
         """
-        allowed, size = [], 0
+        allowed = []
+        size = 0
         for path in sorted(set(paths) - self.contents.keys() - self.not_sent.keys()):
             if self.is_excluded(path):
                 continue
@@ -205,7 +209,8 @@ class Bundle:
         unpacked = sum(map(len, self.contents.values())) + sum(map(_get_file_size, paths))
         if len(self.contents) + len(paths) > MAX_FILES or unpacked > MAX_UNPACKED_BYTES:
             return False
-        contents, packed = dict(self.contents), dict(self._packed)
+        contents = dict(self.contents)
+        packed = dict(self._packed)
         sent = sum(count_sent_bytes(str(path), text) for path, text in packed.items())
         for path in paths:
             try:
@@ -213,11 +218,13 @@ class Bundle:
             except OSError:
                 self._withhold(path, Reason.UNREADABLE)
                 continue
-            contents[path], packed[path] = content, pack(content)
+            contents[path] = content
+            packed[path] = pack(content)
             sent += count_sent_bytes(str(path), packed[path])
             if sent > MAX_SENT_BYTES:
                 return False
-        self.contents, self._packed = contents, packed
+        self.contents = contents
+        self._packed = packed
         return True
 
     def _describe_too_large(self, paths: list[Path]) -> str:
@@ -236,16 +243,15 @@ class Bundle:
 
         The smallest files are kept as plain text, and the rest are packed.
         """
-        text, packed = {}, {}
+        text = {}
+        packed = {}
         sent = sum(count_sent_bytes(str(path), packed_text) for path, packed_text in self._packed.items())
         room = min(MAX_PLAIN_TEXT_BYTES, MAX_SENT_BYTES - sent)
         for path in sorted(
             self.contents.keys() - {inline}, key=lambda path: (len(self.contents[path]), path)
         ):
-            name, plain = (
-                str(path.relative_to(root)),
-                _as_text(self.contents[path][: MAX_PLAIN_TEXT_BYTES + 1]),
-            )
+            name = str(path.relative_to(root))
+            plain = _as_text(self.contents[path][: MAX_PLAIN_TEXT_BYTES + 1])
             if len(os.fsencode(name)) > MAX_PATH_BYTES or not name.isprintable():
                 raise CliError(f"a load's paths have up to {MAX_PATH_BYTES} bytes of UTF-8: rename {name!r}")
             if plain is not None and count_sent_bytes(name, plain) <= room:

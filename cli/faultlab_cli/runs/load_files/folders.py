@@ -60,7 +60,8 @@ def match_files(folder: Path, pattern: Sequence[str]) -> list[Path]:
 
     `**` enters neither symbolic links nor withheld folders. Raises TooManyEntries.
     """
-    files, pending = [], [(folder, tuple(pattern))]
+    files = []
+    pending = [(folder, tuple(pattern))]
     entry_counter = itertools.count()
     while pending:
         folder, (component, *rest) = pending.pop()

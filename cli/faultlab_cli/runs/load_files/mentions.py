@@ -55,7 +55,8 @@ def find_mentions(tree: ast.Module, file: str, env: Mapping[str, str]) -> Mentio
 
 class _MentionReader:
     def __init__(self, tree: ast.Module, file: str, env: Mapping[str, str]) -> None:
-        self._tree, self._env = tree, env
+        self._tree = tree
+        self._env = env
         self._mentions = Mentions()
         self._values = {"__file__": file, "sep": "/"}
         self._assigned: dict[str, ast.expr] = {}
@@ -137,7 +138,8 @@ class _MentionReader:
 
     def _note_access(self, call: ast.Call) -> None:
         """Records the paths that a call writes to or reads from."""
-        name, paths = _get_last_name(call.func), filter(None, (_get_receiver(call), *call.args[:1]))
+        name = _get_last_name(call.func)
+        paths = filter(None, (_get_receiver(call), *call.args[:1]))
         if name in _WRITES or (name == "open" and _opens_for_writing(call)):
             self._outputs.update(map(self._evaluate_bounded, paths))
         elif name in _READS:
@@ -197,7 +199,8 @@ class _MentionReader:
         """Returns the text that a call of a path function, `format` or an environment lookup would produce,
         or `UNKNOWN` for any other call.
         """
-        name, owner = _get_last_name(call.func), _get_receiver(call)
+        name = _get_last_name(call.func)
+        owner = _get_receiver(call)
         if _get_environment_variable_name(call):
             variable, default, *_ = [*map(self._evaluate_fragment, call.args), UNKNOWN, UNKNOWN]
             return self._env.get(variable, default)

@@ -86,8 +86,12 @@ class FileSearch:
     def __init__(
         self, file: Path, cwd: Path, env: Mapping[str, str], may_read: Callable[[Path, Explicitness], bool]
     ) -> None:
-        self._file, self._cwd, self._env, self._may_read = file, cwd, env, may_read
-        folder, project = file.parent, find_project_root(file.parent)
+        self._file = file
+        self._cwd = cwd
+        self._env = env
+        self._may_read = may_read
+        folder = file.parent
+        project = find_project_root(file.parent)
         self._root = Path(os.path.commonpath([folder, project or folder]))
         if not is_home_or_above(folder.parent) and folder.parent != Path(folder.anchor):
             self._root = Path(os.path.commonpath([self._root, folder.parent]))
@@ -114,7 +118,8 @@ class FileSearch:
         `names` are further texts that may name files, such as the values of settings. `included` are the
         files that the user added.
         """
-        found, given_texts = self._found, [(name, self._file.parent) for name in names]
+        found = self._found
+        given_texts = [(name, self._file.parent) for name in names]
         found.named.update([self._file, *included])
         while len(found.named | found.matched) <= MAX_FILES:
             count_before = self._count_found()

@@ -57,7 +57,8 @@ class ConnectHandlers:
             raise TooManyRequests(
                 f"{MAX_CONNECTIONS} connections to pods are open, and no more are served at a time: end some"
             )
-        namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
+        namespace = pod["metadata"]["namespace"]
+        name = pod["metadata"]["name"]
         self._open_count += 1
         try:
             if target.subresource == "portforward":
@@ -76,7 +77,8 @@ class ConnectHandlers:
 async def _exec_or_attach(request: web.Request, target: Target, container: Container) -> web.StreamResponse:
     """Upgrades the connection and connects its streams to a new command or to the running container."""
     query = request.query
-    terminal, stdin = parse_flag(query, "tty"), parse_flag(query, "stdin")
+    terminal = parse_flag(query, "tty")
+    stdin = parse_flag(query, "stdin")
     command = query.getall("command", [])
     requested = [
         channel

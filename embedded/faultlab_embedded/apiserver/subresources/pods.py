@@ -72,7 +72,8 @@ class PodHandlers:
         pod = self._registry.get("pods", target.namespace, name)
         if (body.get("metadata") or {}).get("name", name) != name:
             raise BadRequest("name in URL does not match name in Eviction object")
-        write, options = parse_write_options(request), _parse_delete_options(body.get("deleteOptions") or {})
+        write = parse_write_options(request)
+        options = _parse_delete_options(body.get("deleteOptions") or {})
         # A dry run comes first, so that an eviction that fails its preconditions does not use up the budget.
         self._registry.remove("pods", target.namespace, name, replace(options, dry_run=True), write)
         dry_run = write.dry_run or options.dry_run
@@ -105,8 +106,10 @@ class PodHandlers:
                 "This pod has more than one PodDisruptionBudget, which the eviction subresource does not "
                 "support."
             )
-        name, status = budgets[0]["metadata"]["name"], budgets[0].get("status") or {}
-        healthy, desired = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
+        name = budgets[0]["metadata"]["name"]
+        status = budgets[0].get("status") or {}
+        healthy = status.get("currentHealthy", 0)
+        desired = status.get("desiredHealthy", 0)
         # A pod that is not ready takes nothing from the budget.
         lenient = budgets[0]["spec"].get("unhealthyPodEvictionPolicy") == "AlwaysAllow"
         if not is_ready(pod) and (lenient or healthy >= desired > 0):
@@ -159,7 +162,8 @@ def choose_container(pod: Object, requested: str | None) -> str:
 
     Raises BadRequest if the pod has no such container, or has several and none is named.
     """
-    spec, name = pod["spec"], pod["metadata"]["name"]
+    spec = pod["spec"]
+    name = pod["metadata"]["name"]
     app_names = [container["name"] for container in spec["containers"]]
     init_names = [container["name"] for container in spec.get("initContainers") or []]
     if requested is None:
@@ -179,7 +183,8 @@ def _parse_since(query: Mapping[str, str]) -> datetime | None:
 
     Raises BadRequest if a value is invalid or both are given.
     """
-    seconds, text = parse_integer(query, "sinceSeconds", minimum=1), query.get("sinceTime", "")
+    seconds = parse_integer(query, "sinceSeconds", minimum=1)
+    text = query.get("sinceTime", "")
     if seconds is not None and text:
         raise BadRequest("at most one of `sinceTime` or `sinceSeconds` may be specified")
     if seconds is not None:

@@ -70,7 +70,8 @@ def build_scale(resource: Resource, obj: Object) -> Object:
     """Returns an object's `autoscaling/v1` Scale: its desired and current numbers of replicas, and its label
     selector.
     """
-    paths, meta = _get_scale_paths(resource), obj["metadata"]
+    paths = _get_scale_paths(resource)
+    meta = obj["metadata"]
     selector = _format_selector(
         _get_at_path(obj, paths.selector) if paths.selector else _get_at_path(obj, "spec.selector")
     )
@@ -126,7 +127,8 @@ def _format_selector(value: Any) -> str:
         return str(value or "")
     terms = [f"{key}={label_value}" for key, label_value in sorted((value.get("matchLabels") or {}).items())]
     for expression in value.get("matchExpressions") or ():
-        key, operator = expression["key"], expression["operator"]
+        key = expression["key"]
+        operator = expression["operator"]
         if operator in ("In", "NotIn"):
             terms.append(f"{key} {operator.lower()} ({','.join(expression.get('values') or ())})")
         else:

@@ -77,7 +77,8 @@ class BuiltImage:
 
     def to_image(self) -> Image:
         """Returns the `Image` that runs the cached files and packages with the Dockerfile's settings."""
-        stage, environment = self.stage, str(self.packages)
+        stage = self.stage
+        environment = str(self.packages)
         user, uid = stage.user_name_and_uid
         env = {
             "LANG": "C.UTF-8",
@@ -225,7 +226,8 @@ def _resolve_python_with_pip(settings: ImageSettings, built: BuiltImage, progres
 
 def _describe_skipped(name: str, stage: Stage) -> str:
     """Lists the skipped parts of the Dockerfile in one line, up to _MAX_SKIPPED_SHOWN of them."""
-    shown, rest = stage.skipped[:_MAX_SKIPPED_SHOWN], stage.skipped[_MAX_SKIPPED_SHOWN:]
+    shown = stage.skipped[:_MAX_SKIPPED_SHOWN]
+    rest = stage.skipped[_MAX_SKIPPED_SHOWN:]
     more = [f"and {len(rest)} more, which `faultlab images pull {name}` lists"] if rest else []
     return "; ".join([*map(str, shown), *more])
 

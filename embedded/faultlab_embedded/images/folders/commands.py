@@ -42,7 +42,8 @@ def apply_script(shell: Shell, script: str) -> list[str]:
     stage = shell.stage
     first_install = len(stage.installs)
     skipped: list[str] = []
-    depth, is_rest_conditional = 0, False
+    depth = 0
+    is_rest_conditional = False
     for command in dockerfile.split_commands(script):
         change = dockerfile.count_nesting_change(command)
         # The branches of a conditional differ in their groups of packages, so those of all are installed.
@@ -177,7 +178,8 @@ def _drop_empty_extra_indexes(shell: Shell, command: str) -> str:
 
 def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
     """Applies a program with its arguments, and returns whether it was understood."""
-    stage, program = shell.stage, posixpath.basename(words[0])
+    stage = shell.stage
+    program = posixpath.basename(words[0])
     arguments = [word for word in words[1:] if word]
     line = " ".join([program, *arguments, ""])
     if pip := _PIP.match(line):
@@ -316,7 +318,8 @@ def _write_pip_conf(shell: Shell, command: str, redirection: re.Match[str]) -> b
     Returns whether it was understood.
     """
     producer = re.sub(r"<<\S+", "", command.replace(redirection[0], "")).replace("$'", "'")
-    words, target = _split_words(shell, producer), _split_words(shell, redirection[2])
+    words = _split_words(shell, producer)
+    target = _split_words(shell, redirection[2])
     if not words or not target:
         return False
     arguments = [word for word in words[1:] if word != "-e"]

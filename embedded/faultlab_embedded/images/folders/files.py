@@ -84,7 +84,8 @@ def put(tree: Tree, path: str, file: File | None) -> None:
     """Adds a file, or a directory if `file` is None, and the directories above it."""
     while path != "/":
         tree[path] = file
-        path, file = posixpath.dirname(path), None
+        path = posixpath.dirname(path)
+        file = None
 
 
 def fingerprint(tree: Tree, start: str = "/") -> list[tuple[str, str, bool]]:

@@ -58,7 +58,8 @@ def record_skipped_command(shell: Shell, command: str, summary: str) -> None:
     """
     if posixpath.basename(command.split()[0]) in _HARMLESS_COMMANDS and "|" not in command:
         return
-    stage, text = shell.stage, f"{command}\n{shell.heredoc}"
+    stage = shell.stage
+    text = f"{command}\n{shell.heredoc}"
     with suppress(ValueError):
         text += "\n" + dockerfile.expand_word(command, shell.variables)
     for path, content in _iter_referenced_files(shell, text):
@@ -66,7 +67,8 @@ def record_skipped_command(shell: Shell, command: str, summary: str) -> None:
             _record_requirements(stage, path, content)
         else:
             text += f"\n{content}"
-    uses_project, uses_pip = _PROJECT_TOOLS.search(text), _PIP.search(text)
+    uses_project = _PROJECT_TOOLS.search(text)
+    uses_pip = _PIP.search(text)
     reads_secret = any(path in text for path in shell.secret_files) or any(
         re.search(rf"\$\{{?{re.escape(name)}\b", command) for name in shell.unknown_variables
     )
@@ -120,7 +122,8 @@ def _record_project_file(stage: Stage, path: str, file: File) -> None:
 
     A file that cannot be parsed becomes an index hint if it mentions an index or a source.
     """
-    name, text = posixpath.basename(path), read_text(file.source)
+    name = posixpath.basename(path)
+    text = read_text(file.source)
     try:
         addresses = indexes.find_in_project_file(name, text)
     except ValueError:

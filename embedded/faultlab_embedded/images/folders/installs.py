@@ -256,7 +256,9 @@ class _InstallCommand:
 
     def add_to_stage(self, export: Export | None = None, *, is_editable: bool = False) -> None:
         """Appends the command to the stage's installs, unless it is a duplicate or installs only pip."""
-        stage, variables, sources = self._shell.stage, self._shell.variables, self._all_sources()
+        stage = self._shell.stage
+        variables = self._shell.variables
+        sources = self._all_sources()
         if self.requirements in ([], [("", "pip")]):
             return
         for name, value in self.inputs.sources:

@@ -86,7 +86,8 @@ def add_install(shell: Shell, command: re.Match[str], arguments: Sequence[str]) 
     An export counts as the install, so a later install of its output adds nothing. Raises OSError and
     ValueError.
     """
-    tool, action = command["tool"], command["action"]
+    tool = command["tool"]
+    action = command["action"]
     options = _pair_options(arguments)
     start = shell.resolve_path(dict(options).get("--project", "."))
     directory = _find_upwards(shell, start, "pyproject.toml")
@@ -109,9 +110,11 @@ def add_install(shell: Shell, command: re.Match[str], arguments: Sequence[str]) 
             shell, project, is_locked=bool(root), is_export=action == "export"
         )
     elif root:
-        export, requirements = _plan_uv_export(shell, project, root), []
+        export = _plan_uv_export(shell, project, root)
+        requirements = []
     else:
-        export, requirements = None, _read_requirements(project)
+        export = None
+        requirements = _read_requirements(project)
     installs.add_project_install(
         shell,
         root or directory,

@@ -132,7 +132,8 @@ def _apply_user_indexes(install: Install, folder: Folder) -> Install:
 
 def _find_dockerfile(root: Path) -> Path:
     """Returns the path of the folder's Dockerfile. Like Docker, falls back on the lower-case name."""
-    usual, lower_case = root / "Dockerfile", root / "dockerfile"
+    usual = root / "Dockerfile"
+    lower_case = root / "dockerfile"
     return lower_case if os.path.isfile(lower_case) and not os.path.exists(usual) else usual
 
 
@@ -183,7 +184,9 @@ class _DockerfileInterpreter:
         Raises ValueError for an unknown keyword.
         """
         self._check(instruction)
-        stage, keyword, text = self._stage, instruction.keyword, instruction.text
+        stage = self._stage
+        keyword = instruction.keyword
+        text = instruction.text
         if keyword == "FROM":
             self._begin_stage(instruction)
         elif keyword == "ARG":
@@ -200,7 +203,8 @@ class _DockerfileInterpreter:
         elif keyword == "RUN":
             self._run(instruction)
         elif keyword == "CMD":
-            stage.command, stage.sets_command = self._parse_command_line(instruction), True
+            stage.command = self._parse_command_line(instruction)
+            stage.sets_command = True
         elif keyword == "ENTRYPOINT":
             stage.entrypoint = self._parse_command_line(instruction)
             stage.command = stage.command if stage.sets_command else ()
@@ -343,7 +347,8 @@ class _DockerfileInterpreter:
 
     def _record_if_missing(self, name: str, text: str, *, has_default: bool) -> None:
         """Records whether the variable is empty for lack of a build argument. `text` is the ARG line."""
-        stage, value = self._stage, self._stage.variables.get(name, "")
+        stage = self._stage
+        value = self._stage.variables.get(name, "")
         if value or name in self._build_args:
             stage.missing.pop(name, None)
         elif re.search(rf"""\b{re.escape(name)}=["']?\$""", text):
@@ -358,7 +363,8 @@ class _DockerfileInterpreter:
 
     def _parse_paths(self, instruction: Instruction) -> list[str]:
         """Returns the instruction's arguments, from exec form or plain words, with variables expanded."""
-        words, variables = instruction.parse_exec_form(), self._stage.variables
+        words = instruction.parse_exec_form()
+        variables = self._stage.variables
         if words is None:
             return dockerfile.expand_words(instruction.text, variables)
         return [dockerfile.expand_word(word, variables) for word in words]
@@ -374,7 +380,8 @@ class _DockerfileInterpreter:
 
     def _run(self, instruction: Instruction) -> None:
         """Interprets a RUN instruction without executing it, and records the commands that were skipped."""
-        stage, words = self._stage, instruction.parse_exec_form()
+        stage = self._stage
+        words = instruction.parse_exec_form()
         script = instruction.text if words is None else shlex.join(words)
         if instruction.heredoc is not None and re.fullmatch(r"<<\S+", script):
             script = instruction.heredoc
@@ -394,7 +401,8 @@ class _DockerfileInterpreter:
         A bind mount of the folder makes its files visible, and one of a stage inherits that stage's packages.
         Secrets are recorded as unknown; other mount types are ignored.
         """
-        stage, kind = self._stage, mount.get("type", "bind")
+        stage = self._stage
+        kind = mount.get("type", "bind")
         named_target = mount.get("target") or mount.get("dst") or mount.get("destination")
         target = to_absolute(stage.working_dir, named_target or ".")
         source = mount.get("source") or mount.get("src") or "."
@@ -418,7 +426,9 @@ class _DockerfileInterpreter:
         """Applies a COPY or ADD instruction to the stage's files, and records unsupported options and sources
         as skipped. Raises ValueError if a source or the destination is missing.
         """
-        stage, keyword, options = self._stage, instruction.keyword, dict(instruction.options)
+        stage = self._stage
+        keyword = instruction.keyword
+        options = dict(instruction.options)
         paths = self._parse_paths(instruction)
         if len(paths) < 2:
             raise ValueError(f"{keyword} needs a source and a destination")
@@ -515,7 +525,8 @@ class _DockerfileInterpreter:
         Anything else that a real build would copy is either those packages or the output of a skipped
         command.
         """
-        stage, source = self._stage, to_absolute("/", source)
+        stage = self._stage
+        source = to_absolute("/", source)
         stage.inherit_packages(origin)
         for environment in get_subtree(dict.fromkeys(origin.environments), source):
             stage.environments.append(to_absolute("/", target + environment))

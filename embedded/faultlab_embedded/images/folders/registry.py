@@ -59,7 +59,8 @@ class FolderRegistry:
 
     def find(self, name: str) -> Folder | None:
         """Returns the folder for an image name, or None. An exact name wins over one with `*` in its tag."""
-        folders, full = self.read(), normalize(name)
+        folders = self.read()
+        full = normalize(name)
         matching = (folder for pattern, folder in folders.items() if fnmatchcase(full, pattern))
         return folders.get(full) or next(matching, None)
 

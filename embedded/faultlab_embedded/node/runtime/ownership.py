@@ -17,8 +17,11 @@ _CHOWN_CALLS = {
     "aarch64": (0xC000_00B7, (54, 55)),
 }
 # Instructions of classic BPF, and offsets in the kernel's `struct seccomp_data`.
-_LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
-_CALL_NUMBER, _ARCHITECTURE = 0, 4
+_LOAD = 0x20
+_JUMP_IF_EQUAL = 0x15
+_RETURN = 0x06
+_CALL_NUMBER = 0
+_ARCHITECTURE = 4
 _ALLOW = 0x7FFF_0000
 _SKIP_AND_SUCCEED = 0x0005_0000  # SECCOMP_RET_ERRNO with the error 0
 

@@ -55,9 +55,11 @@ class ProbeStreak:
     def add(self, succeeded: bool) -> bool | None:
         """Records one attempt. Returns True or False while the matching threshold is reached, else None."""
         if succeeded:
-            self._successes, self._failures = self._successes + 1, 0
+            self._successes = self._successes + 1
+            self._failures = 0
             return True if self._successes >= self.timing.success else None
-        self._successes, self._failures = 0, self._failures + 1
+        self._successes = 0
+        self._failures = self._failures + 1
         return False if self._failures >= self.timing.failure else None
 
 

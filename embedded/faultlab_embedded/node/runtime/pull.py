@@ -33,7 +33,8 @@ class ImagePuller:
 
         The image includes the Python packages that `env` requests.
         """
-        began, pulled = time.monotonic(), False
+        began = time.monotonic()
+        pulled = False
 
         def on_pulling() -> None:
             nonlocal pulled

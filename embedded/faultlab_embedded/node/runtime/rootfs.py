@@ -107,7 +107,8 @@ def _resolve_bind(
         components = target.strip("/").split("/")
         walked = ""
         for index, component in enumerate(components):
-            parent, walked = walked or "/", f"{walked}/{component}"
+            parent = walked or "/"
+            walked = f"{walked}/{component}"
             last = index == len(components) - 1
             if walked in OWN_DIRECTORIES:
                 return Bind(bind.source, target, bind.directory, bind.read_only)

@@ -132,7 +132,8 @@ def _exec_program(spec: dict[str, Any]) -> None:
     if (gate := spec.get("gateFd")) is not None:
         os.read(gate, 1)  # Returns when the node closes the other end.
         os.close(gate)
-    argv, env = spec["argv"], spec["env"]
+    argv = spec["argv"]
+    env = spec["env"]
     os.execve(_find_executable(argv[0], env.get("PATH", os.defpath)), argv, env)
 
 

@@ -98,7 +98,8 @@ class StreamEnds:
             theirs, ours = os.pipe()
         else:
             theirs = os.open(os.devnull, os.O_RDONLY | os.O_CLOEXEC)
-        (out, out_end), (err, err_end) = os.pipe(), os.pipe()
+        (out, out_end) = os.pipe()
+        (err, err_end) = os.pipe()
         return StreamEnds(Stdio(theirs, out_end, err_end), ours, {Channel.STDOUT: out, Channel.STDERR: err})
 
     def take_input(self) -> ProcessInput | None:

@@ -74,7 +74,8 @@ class ClaimStorage:
 
     def _bind(self, claim: Object) -> None:
         """Gives a claim a volume name, and marks it as Bound."""
-        meta, spec = claim["metadata"], claim["spec"]
+        meta = claim["metadata"]
+        spec = claim["spec"]
         size = ((spec.get("resources") or {}).get("requests") or {}).get("storage", "1Gi")
         status = {
             "phase": "Bound",

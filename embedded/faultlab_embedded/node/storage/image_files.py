@@ -88,7 +88,8 @@ def _make_mount_points(directory: Path, mounts: Sequence[Bind]) -> None:
 
 def _build_account_files(image: Image, user: User) -> dict[str, str]:
     """Returns /etc/passwd and /etc/group by path. Programs such as initdb refuse a user without a name."""
-    name, home = image.user or "nonroot", image.env.get("HOME", "/")
+    name = image.user or "nonroot"
+    home = image.env.get("HOME", "/")
     uid, gid = user if user.uid else (image.uid, image.uid)
     return {
         "/etc/passwd": f"root:x:0:0::/root:/bin/sh\n{name}:x:{uid}:{gid}::{home}:/bin/sh\n",

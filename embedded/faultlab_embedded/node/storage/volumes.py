@@ -242,7 +242,8 @@ def _prepare_host_path(source: Object) -> Path:
 
     Raises ConfigError if the path is missing or is of another type.
     """
-    path, kind = Path(source["path"]), source.get("type") or ""
+    path = Path(source["path"])
+    kind = source.get("type") or ""
     if kind == "DirectoryOrCreate":
         path.mkdir(parents=True, exist_ok=True)
     elif kind == "FileOrCreate":

@@ -93,11 +93,9 @@ def find_changed(
             if key not in old and not only_existing:
                 result[key] = {}
             continue
-        old_value, new_value, child_schema = (
-            _get_child(before, key, schema),
-            _get_child(after, key, schema),
-            _get_child_schema(schema, key),
-        )
+        old_value = _get_child(before, key, schema)
+        new_value = _get_child(after, key, schema)
+        child_schema = _get_child_schema(schema, key)
         if old_value is _ABSENT:
             if not only_existing:
                 result[key] = subset

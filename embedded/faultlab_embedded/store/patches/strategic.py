@@ -107,7 +107,8 @@ def _reorder(items: list[Any], order: list[Any], live: list[Any], key: str | Non
     def identity(item: Any) -> Any:
         return item.get(key) if isinstance(item, dict) and key else item
 
-    order_keys, live_keys = [identity(element) for element in order], [identity(element) for element in live]
+    order_keys = [identity(element) for element in order]
+    live_keys = [identity(element) for element in live]
     named = sorted(
         (element for element in items if identity(element) in order_keys),
         key=lambda element: order_keys.index(identity(element)),

@@ -79,7 +79,8 @@ def _describe_heal(fault: ClockFault) -> str:
     """Returns the message for a proven heal: that the clocks are correct, or what remains because a monotonic
     clock cannot be set back.
     """
-    spec, members = fault.spec, fault.status.shown
+    spec = fault.spec
+    members = fault.status.shown
     if "monotonic" not in spec.clocks or (spec.jump_ms <= 0 and spec.runs_ppm <= 0):
         return f"the clocks of {members} are correct again"
     remainder = f"stays {spec.effect}" if spec.jump else "keeps the time that it has gained"

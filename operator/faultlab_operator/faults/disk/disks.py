@@ -51,7 +51,9 @@ def _make_injection(
     fault: DiskFault, refs: tuple[PodRef, ...], pods: Mapping[str, PodLocation]
 ) -> DiskInjection:
     """Translates the fault's action into the agent's disk injection for the pods in `refs`."""
-    spec, status, action = fault.spec, fault.status, fault.spec.action
+    spec = fault.spec
+    status = fault.status
+    action = fault.spec.action
     common = DiskInjection(
         fault.id,
         LEASE_MS,
@@ -80,19 +82,29 @@ def _make_injection(
 
 def choose_verb(fault: DiskFault) -> Verb:
     """Returns the words that describe the fault's action, such as `delays the fsync calls of`."""
-    spec, action = fault.spec, fault.spec.action
+    spec = fault.spec
+    action = fault.spec.action
     calls = f"{f'{spec.percent} % of ' if spec.percent else ''}the {'/'.join(spec.affected_calls)} calls of"
     if action.slow:
-        forms, subject, manner = ("delay", "delays", "delayed"), calls, f"by {action.slow}"
+        forms = ("delay", "delays", "delayed")
+        subject = calls
+        manner = f"by {action.slow}"
     elif action.error:
-        forms, subject, manner = ("fail", "fails", "failed"), calls, f"with {action.error}"
+        forms = ("fail", "fails", "failed")
+        subject = calls
+        manner = f"with {action.error}"
     elif action.full:
-        forms, subject, manner = ("fill", "fills", "filled"), "the disk of", ""
+        forms = ("fill", "fills", "filled")
+        subject = "the disk of"
+        manner = ""
     elif action.flip_bits:
-        forms, subject = ("flip", "flips", "flipped"), f"{format_count(action.flip_bits, 'bit')} on"
+        forms = ("flip", "flips", "flipped")
+        subject = f"{format_count(action.flip_bits, 'bit')} on"
         manner = f"in {spec.path}{f' every {spec.every}' if spec.every else ''}"
     else:
-        forms, subject, manner = ("turn", "turns", "turned"), "any crash of", "into a power failure"
+        forms = ("turn", "turns", "turned")
+        subject = "any crash of"
+        manner = "into a power failure"
     if spec.path and not action.flip_bits:
         manner = f"{manner} for the files in {spec.path}"
     do, does, done = (f"{form} {subject}" for form in forms)

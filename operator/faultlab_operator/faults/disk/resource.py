@@ -173,7 +173,8 @@ class DiskFaultStatus(CountedStatus):
         limits. After a crash, also updates `dropped_bytes`.
         """
         super().record(state)
-        member, series = state.pod.name, state.series
+        member = state.pod.name
+        series = state.series
         listed = sum((damage.member, damage.series) == (member, series) for damage in self.damage)
         new = [FileDamage(member=member, series=series, **asdict(damage)) for damage in state.damage[listed:]]
         self.damage = [*self.damage, *new][:MAX_DAMAGE]

@@ -64,7 +64,8 @@ def _check_amplification(entry: ExpectEntry, run: JudgedRun) -> CheckRecord:
     if not run.record.calls:
         reason = "no calls were counted, which takes an HTTP fault in the scenario's own namespace"
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {reason}")
-    during, baseline = run.get_period(entry.during or "fault"), run.get_period(entry.relative_to or "before")
+    during = run.get_period(entry.during or "fault")
+    baseline = run.get_period(entry.relative_to or "before")
     worst = max(
         _iter_findings(entry, run, during, baseline),
         key=lambda finding: (finding.result == "fail", finding.result == "unknown", finding.factor),
@@ -146,7 +147,8 @@ def _compare(entry: ExpectEntry, calls: CallsRecord, observed: CallCounts, usual
 
     Raises NotCounted if too few requests began.
     """
-    limit, when = float(entry.at_most or 0), observed.period.phrase
+    limit = float(entry.at_most or 0)
+    when = observed.period.phrase
     start_ns, _ = observed.period.spans[0]
     # A storm can be evident even if it leaves the users time for only a few requests.
     requests = max(observed.requests, MIN_SAMPLE)

@@ -17,7 +17,9 @@ def plan_relays(fault: HttpFault, scope: Scope, lease_ms: int) -> RelayPlan:
 
     Their rule affects no request, and so only counts the requests that the fault would match.
     """
-    spec, status, members = fault.spec, fault.status, _list_candidates(fault, scope)
+    spec = fault.spec
+    status = fault.status
+    members = _list_candidates(fault, scope)
     ends_connections = spec.open_connections == "end"
     if not 0 < len(members) <= MAX_TARGETS:
         return RelayPlan({}, "", ends_connections)

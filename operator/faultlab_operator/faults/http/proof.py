@@ -37,7 +37,8 @@ async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) 
 
     While no request has been affected but one still could be, the proof is pending.
     """
-    states, status = await _collect(agents, fault, scope), fault.status
+    states = await _collect(agents, fault, scope)
+    status = fault.status
     if not active:
         remaining = [f"the relay in {state.pod.name} still has the rule" for state in states]
         return Proof(

@@ -36,7 +36,8 @@ VISIBLE_RETRIES: Final = 3
 
 def _check_retry_after(_entry: ExpectEntry, run: JudgedRun) -> CheckRecord:
     """Returns the worst result among the HTTP faults that ask their callers to wait."""
-    name, records = RETRY_AFTER_HONORED.name, []
+    name = RETRY_AFTER_HONORED.name
+    records = []
     for calls in run.record.calls:
         headers = run.record.scenario_spec.timeline[calls.entry].fault.spec.headers or {}
         for header, value in headers.items():
@@ -81,12 +82,15 @@ def _check_calls(calls: CallsRecord, run: JudgedRun, wait_ns: int) -> CheckRecor
     damage = None
     if early.calls > max(expected, expected_by_time) + margin:
         clause = f"callers retried without waiting for {wait}, as they were asked to"
-        result, message = "fail", f"{clause}: {message}"
+        result = "fail"
+        message = f"{clause}: {message}"
         damage = Damage(round(early.calls - expected), "count", clause, (start_ns,))
     elif early.calls > expected + margin:
-        result, message = "unknown", f"{message}; the rest may be background work: use a longer wait_time"
+        result = "unknown"
+        message = f"{message}; the rest may be background work: use a longer wait_time"
     elif VISIBLE_RETRIES * rejected * percent / 100 <= margin:
-        result, message = "unknown", f"{message}; that is too few: use more users, or ask for a longer wait"
+        result = "unknown"
+        message = f"{message}; that is too few: use more users, or ask for a longer wait"
     return CheckRecord(RETRY_AFTER_HONORED.name, result, early.requests, 0.0, message, damage=damage)
 
 

@@ -51,7 +51,8 @@ def make_effects(spec: HttpFaultSpec) -> HttpEffects:
 
 def make_rule(fault: HttpFault) -> HttpRule:
     """Returns the relay's rule for the fault, with the caller addresses and seed from its status."""
-    spec, status = fault.spec, fault.status
+    spec = fault.spec
+    status = fault.status
     match = make_match(spec, status.caller_addresses)
     return HttpRule(fault.id, make_effects(spec), match, spec.stage, spec.percent, status.seed or 0)
 
@@ -85,7 +86,8 @@ def describe_match(spec: HttpFaultSpec) -> str:
 
     Queries and the values of headers may be secrets, and are left out.
     """
-    match, callers = spec.match or Match(), spec.callers
+    match = spec.match or Match()
+    callers = spec.callers
     path = Masker().mask((match.path or "").partition("?")[0])[:_MAX_DISPLAYED_PATH]
     description = f"{match.method or ''} {path or 'requests'}".strip()
     if path and not match.method:

@@ -128,7 +128,8 @@ class RunRelays:
         if self._task is not None:
             self._task.cancel()
             await asyncio.gather(self._task, return_exceptions=True)
-        nodes, self._nodes = self._nodes, set()
+        nodes = self._nodes
+        self._nodes = set()
         if is_over:
             await asyncio.gather(*(self._context.put(node, []) for node in nodes))
 
@@ -165,7 +166,8 @@ class RunRelays:
 
         The plan is empty if the fault would be refused or must wait; the fault reports the reason later.
         """
-        fault, plan_relays = planned.fault, planned.kind.relays
+        fault = planned.fault
+        plan_relays = planned.kind.relays
         assert plan_relays is not None
         try:
             plan = plan_relays(fault, self._context.find_scope(fault), LEASE_MS)

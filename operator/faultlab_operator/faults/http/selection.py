@@ -26,7 +26,8 @@ def choose(fault: HttpFault, scope: Scope, _others: tuple[HttpFault, ...] = ()) 
     Other HTTP faults are no obstacle: those on one port share a relay, and each chooses requests
     independently.
     """
-    spec, status = fault.spec, fault.status
+    spec = fault.spec
+    status = fault.status
     make_effects(spec)  # Only to raise Refusal for invalid effects.
     if not status.targets:  # Afterwards `measure` does it, so that a new caller does not look like a move.
         update_addresses(fault, scope)
@@ -45,8 +46,10 @@ def touches(fault: HttpFault) -> frozenset[str]:
 
 def injections(fault: HttpFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     """Returns, by node, the injection that applies the fault's rule to its targets there."""
-    spec, status = fault.spec, fault.status
-    rule, loads = make_rule(fault), tuple(status.load_addresses)
+    spec = fault.spec
+    status = fault.status
+    rule = make_rule(fault)
+    loads = tuple(status.load_addresses)
     return {
         node: HttpInjection(fault.id, LEASE_MS, relayed, rule, spec.open_connections == "end", loads)
         for node, relayed in group_relayed_pods(spec, status.targets, pods).items()

@@ -34,7 +34,8 @@ def choose(fault: LieFault, scope: Scope, others: tuple[LieFault, ...]) -> None:
 
     Raises Refusal if they cannot lie, already do, or leave no witness.
     """
-    lie, kind = fault.spec.lie, scope.system.kind
+    lie = fault.spec.lie
+    kind = scope.system.kind
     capable_kinds = [name for name, system in SYSTEMS.items() if lie in system.topology.lies]
     if kind not in capable_kinds:
         raise Refusal(

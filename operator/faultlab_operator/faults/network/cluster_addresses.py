@@ -42,7 +42,8 @@ async def read(services: "Services") -> ClusterAddresses:
     It takes the declared ranges, and single addresses too, because many network plugins ignore the nodes'
     ranges and give pods addresses from the same subnet as a cloud's databases.
     """
-    kube, namespaces = services.kube, services.settings.watch_namespaces
+    kube = services.kube
+    namespaces = services.settings.watch_namespaces
 
     async def list_if_available(kind: str, namespace: str | None, labels: dict[str, str]) -> Sequence[Object]:
         with suppress(NotFound, Refused):  # An older cluster, or a namespace that is not served.

@@ -28,7 +28,8 @@ NamePattern = Annotated[
 
 def make_delay_rule(field: str, example: str) -> Rule:
     """Returns the CEL rule that limits a duration field to the time for which an agent can delay packets."""
-    value, max_s = f"duration(self.{field})", effects.MAX_DELAY_MS // 1000
+    value = f"duration(self.{field})"
+    max_s = effects.MAX_DELAY_MS // 1000
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{get_cel_pattern()}') || "
         f"({value} >= duration('1ms') && {value} <= duration('{max_s}s'))",
@@ -104,7 +105,8 @@ class Loss(Share):
         bursts = self.bursts
         if bursts is None:
             return effects.Loss(self.chance)
-        inside, outside = float(bursts.percent_inside) / 100, float(bursts.percent_outside or 0) / 100
+        inside = float(bursts.percent_inside) / 100
+        outside = float(bursts.percent_outside or 0) / 100
         max_chance = (inside * bursts.length + outside) / (bursts.length + 1)
         if not outside < self.chance <= max_chance:
             raise Refusal(

@@ -44,10 +44,12 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
     Before the fault begins, raises Refusal or NotYet for a host that it cannot affect. Later it only adds
     addresses: connections to those that a name had earlier may still be open.
     """
-    hosts, status = fault.spec.external_hosts, fault.status
+    hosts = fault.spec.external_hosts
+    status = fault.status
     if not hosts:
         return
-    hosts, is_first = list(dict.fromkeys(hosts)), not status.external_hosts
+    hosts = list(dict.fromkeys(hosts))
+    is_first = not status.external_hosts
     literal_networks = {host: network for host in hosts if (network := normalize_network(host))}
     pods = _choose_lookup_pods(status.targets, scope)
     answers = await _resolve(agents, pods, [host for host in hosts if host not in literal_networks])
@@ -77,7 +79,8 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
     exempt = (covered & cluster_networks).networks()
     if has_range:
         _check_exemptions(exempt, cluster)
-    status.external_hosts, status.exempt = chosen, exempt
+    status.external_hosts = chosen
+    status.exempt = exempt
     if is_first:
         _check_families(status.external_networks, pods)
 

@@ -48,7 +48,8 @@ async def measure(agents: "Agents", fault: NetworkFault, scope: Scope) -> None:
 
     The status keeps the counts of each epoch, so they survive restarts of agents and of the operator.
     """
-    status, nodes = fault.status, sorted(injections(fault, scope.pods))
+    status = fault.status
+    nodes = sorted(injections(fault, scope.pods))
     reading = (agents.post(node, "/v1/counters", ReadCounters(fault.id), Counters) for node in nodes)
     counts = {(count.node, count.epoch, count.effect): count for count in status.counts}
     for node, counters in zip(nodes, await asyncio.gather(*reading), strict=True):
@@ -105,7 +106,8 @@ def format_bit_rate(bits_per_s: float) -> str:
 
 def _compute_effect_figures(effect: effects.Effect, counts: Sequence[EffectCount]) -> Iterator[Figure]:
     """Yields an effect's measured rate, mean delay or share of packets, compared with the request."""
-    seen, hit = sum(count.seen for count in counts), sum(count.hit for count in counts)
+    seen = sum(count.seen for count in counts)
+    hit = sum(count.hit for count in counts)
     amount = sum(count.amount or 0 for count in counts)
     seconds = sum(count.microseconds or 0 for count in counts) / 1e6
     if isinstance(effect, effects.Rate):

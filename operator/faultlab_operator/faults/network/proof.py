@@ -48,7 +48,8 @@ _MAX_PROBED_EDGES: Final = 128
 
 The sample leaves out no pod.
 """
-_CONTROL, _UNTOUCHED = "control", "untouched"
+_CONTROL = "control"
+_UNTOUCHED = "untouched"
 _Arrivals = Mapping[tuple[Path, str], Sequence[Arrival]]
 """What arrived of each probe, by its path and the name of its test."""
 
@@ -108,7 +109,8 @@ async def _prove_among(
         if active
         else fault_edges
     )
-    hit, spared = _sample_paths(fault_edges, pods) if active else [], _sample_paths(control_edges, pods)
+    hit = _sample_paths(fault_edges, pods) if active else []
+    spared = _sample_paths(control_edges, pods)
     arrivals = await _send_probes(agents, fault, hit, spared)
 
     silent = {path for path in (*hit, *spared) if not arrivals[path, _CONTROL]}
@@ -140,7 +142,8 @@ async def _send_probes(
     agents: "Agents", fault: NetworkFault, hit: Sequence[Path], spared: Sequence[Path]
 ) -> _Arrivals:
     """Sends the planned probes on the affected and spared paths, and returns arrivals by path and test."""
-    affected, applied = set(hit), fault.spec.build_wire_effects()
+    affected = set(hit)
+    applied = fault.spec.build_wire_effects()
     plan: dict[tuple[Path, str], Probe] = {}
     for path in sorted((*hit, *spared), key=str):
         for test, probe in _plan_probes(fault, path, applied if path in affected else ()):
@@ -346,7 +349,8 @@ async def _prove_dns(
         queries = (traffic.Query(pod.ref, tests=fault.id), traffic.Query(pod.ref, tests=_CONTROL))
         request = traffic.Resolve(queries, WAIT_MS)
         response = await agents.post(pod.node, "/v1/traffic/resolve", request, traffic.Outcomes, wait_ms)
-        (test, control), wanted = response.outcomes, expected if name in fault.status.targets else "ok"
+        (test, control) = response.outcomes
+        wanted = expected if name in fault.status.targets else "ok"
         if control != "ok":
             return f"lookups in {name} end in {control} even without this fault"
         return "" if test == wanted else f"a lookup in {name} ended in {test}, not in {wanted}"

@@ -24,7 +24,8 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
 
     Other network faults are no obstacle: their effects add up.
     """
-    spec, status = fault.spec, fault.status
+    spec = fault.spec
+    status = fault.status
     spec.build_wire_effects()  # Only to raise Refusal for invalid effects.
     near, far = spec.sides
     before = status.targets
@@ -36,10 +37,8 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
         status.links = f"the name lookups of {summarize_pods(status.targets, scope.workloads)}"[:512]
         return
     if spec.external_hosts:
-        pods, hosts = (
-            summarize_pods(status.targets, scope.workloads),
-            join_names(abbreviate_names(spec.external_hosts)),
-        )
+        pods = summarize_pods(status.targets, scope.workloads)
+        hosts = join_names(abbreviate_names(spec.external_hosts))
         ends = {"out": f"from {pods} to", "in": f"to {pods} from", "both": f"between {pods} and"}[spec.flow]
         status.links = f"the traffic {ends} {hosts} outside the cluster"[:512]
         return
@@ -75,7 +74,8 @@ def injections(fault: NetworkFault, pods: Mapping[str, PodLocation]) -> dict[str
 
     Each edge is shaped in the pod where its packets arrive, or else where they leave the cluster.
     """
-    spec, status = fault.spec, fault.status
+    spec = fault.spec
+    status = fault.status
     in_targets = spec.dns is not None or bool(spec.external_hosts)
     sources = dict.fromkeys(status.targets, frozenset[str]()) if in_targets else status.sources
     # The pods of one side share their peers.
@@ -90,7 +90,8 @@ def injections(fault: NetworkFault, pods: Mapping[str, PodLocation]) -> dict[str
             by_node.setdefault(pods[name].node, []).append(
                 ShapedPod(pods[name].ref, peers[senders], services)
             )
-    effects, ports = spec.build_wire_effects(), tuple(spec.ports or ())
+    effects = spec.build_wire_effects()
+    ports = tuple(spec.ports or ())
     external = _make_external_hosts(fault)
     return {
         node: NetworkInjection(fault.id, LEASE_MS, tuple(shaped), effects, ports, status.seed or 0, external)
@@ -100,7 +101,8 @@ def injections(fault: NetworkFault, pods: Mapping[str, PodLocation]) -> dict[str
 
 def _make_external_hosts(fault: NetworkFault) -> ExternalHosts | None:
     """Returns the external networks, exemptions and directions for the agents; None without such hosts."""
-    status, flow = fault.status, fault.spec.flow
+    status = fault.status
+    flow = fault.spec.flow
     if not fault.spec.external_hosts:
         return None
     return ExternalHosts(
@@ -119,7 +121,8 @@ def _choose_far_side(spec: NetworkFaultSpec, targets: list[str], scope: Scope, s
     clients = [] if spec.peers == "members" else list(scope.load_pods)
     if spec.peers == "clients":
         return clients
-    far, roster = spec.sides[1], scope.roster
+    far = spec.sides[1]
+    roster = scope.roster
     others = tuple(name for name in scope.members if name not in targets)
     if far is None:
         return [*(others if len(targets) == 1 else scope.members), *clients]

@@ -53,7 +53,8 @@ async def _prove_between_pods(
     others = _find_uncut_edges(scope, cut_edges)
     sampled = len(scope.members) > MAX_FULLY_PROBED
     choose = choose_covering_sample if sampled else to_pairs
-    probed, control = [Edge(*pair) for pair in choose(cut_edges)], [Edge(*pair) for pair in choose(others)]
+    probed = [Edge(*pair) for pair in choose(cut_edges)]
+    control = [Edge(*pair) for pair in choose(others)]
     cut, uncut = (probed, control) if active else ([], [*probed, *control])
     found = await probe(agents, scope.pods, cut, uncut)
     if not found.is_as_expected:

@@ -52,7 +52,8 @@ def choose(partition: NetworkPartition, scope: Scope, others: tuple[NetworkParti
     A system can have only one partition at a time, because no probe could distinguish two.
     """
     for other in others:
-        metadata, until = other.metadata, other.status.heals_at or "it ends"
+        metadata = other.metadata
+        until = other.status.heals_at or "it ends"
         raise Refusal(
             "AlreadyPartitioned",
             f"{metadata.name} partitions {scope.system.name} already, until {until} (`kubectl -n "
@@ -72,7 +73,8 @@ def record_selection(partition: NetworkPartition, scope: Scope, selection: Selec
     status = partition.status
     status.cut_off = list(selection.cut_off)
     if count_edges(selection.grudge) > MAX_LISTED:
-        status.cut_edges, status.cut_matrix = [], EdgeMatrix.of(selection.grudge)
+        status.cut_edges = []
+        status.cut_matrix = EdgeMatrix.of(selection.grudge)
     else:
         status.cut_edges = [Cut(source=edge.source, target=edge.target) for edge in selection.edges]
         status.cut_matrix = None
@@ -120,7 +122,8 @@ def _apply_topology(
     Whatever the spec leaves open is drawn from `rng`. A ring has no cut-off side. Raises Refusal for an
     unknown topology.
     """
-    topology, nodes = spec.topology, list(members.names)
+    topology = spec.topology
+    nodes = list(members.names)
     direction = topology.direction or "both"
     chosen = members_of(spec.aim(topology.with_), members, rng)
     shuffled = rng.sample(nodes, len(nodes))

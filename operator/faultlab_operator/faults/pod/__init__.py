@@ -20,7 +20,8 @@ _VERBS: Final = {
 
 def _choose_verb(fault: PodFault) -> Verb:
     """Returns the words that describe the fault's action, with its grace period if one is set."""
-    verb, seconds = _VERBS[fault.spec.action], fault.spec.grace_seconds
+    verb = _VERBS[fault.spec.action]
+    seconds = fault.spec.grace_seconds
     if seconds is None:
         return verb
     return verb._replace(manner=f"with a grace period of {seconds} s" if seconds else "at once")

@@ -41,7 +41,9 @@ async def step(fault: PodFault, context: ApiPass) -> float | None:
     The first pass removes the pods. Later passes record their replacement, retry refused evictions, prove the
     effect, and finish the fault once the pods are replaced or its time is up.
     """
-    status, kube, write = fault.status, context.kube, context.write
+    status = fault.status
+    kube = context.kube
+    write = context.write
     pods = await kube.list("Pod", fault.target_namespace, find_common_labels(status.workloads))
     now = context.clock.now()
     if not status.injected_at:
@@ -84,7 +86,8 @@ async def _inject(fault: PodFault, context: ApiPass) -> float | None:
 
     Returns the seconds until the next pass, or None if the fault was cancelled or refused.
     """
-    status, write = fault.status, context.write
+    status = fault.status
+    write = context.write
     if context.ending:
         _record_onsets(fault)
         message = "ended before it was injected"
@@ -152,7 +155,8 @@ async def _evict(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod)
     if budget is None:
         pod.removed_at = requested_at
     elif pod.refused_at is None:
-        pod.refused_at, pod.budget = requested_at, budget
+        pod.refused_at = requested_at
+        pod.budget = budget
 
 
 async def _evict_again(fault: PodFault, context: ApiPass) -> None:
@@ -195,7 +199,8 @@ async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: 
 
     A missing effect makes the condition False only if `final`.
     """
-    status, proof = fault.status, progress.prove_effect(fault, final=final)
+    status = fault.status
+    proof = progress.prove_effect(fault, final=final)
     if proof.holds:
         write.condition("EffectObserved", True, "ApiAgrees", proof.said)
         status.measured = proof.said[:1024]
@@ -212,7 +217,8 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
     `Healed` and `HealVerified` become True if every removed pod is gone and has the Ready successor that it
     needs, and otherwise False, with a warning that says why.
     """
-    status, write = fault.status, context.write
+    status = fault.status
+    write = context.write
     lacking = await _find_lacking(context.kube, fault)
     remaining = [pod.name for pod in status.pods if not pod.gone_at and not pod.protected]
     status.healed_at = format_time(now)
@@ -229,7 +235,8 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
         await write.save("HealVerified", message)
         return
     if context.ending:
-        reason, message = "Cancelled", "it was ended before the pods had been replaced"
+        reason = "Cancelled"
+        message = "it was ended before the pods had been replaced"
     elif lacking:
         status.unready = lacking
         reason = "SuccessorNotReady"
@@ -238,9 +245,9 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
             f"{join_names(abbreviate_names([_describe_unready(unready) for unready in lacking]))}"
         )
     else:
-        reason, message = (
-            "PodNotGone",
-            f"after {fault.spec.duration}, {join_names_with_was(abbreviate_names(remaining))} still there",
+        reason = "PodNotGone"
+        message = (
+            f"after {fault.spec.duration}, {join_names_with_was(abbreviate_names(remaining))} still there"
         )
     status.message = message[:1024]
     write.condition("Healed", False, reason, message)

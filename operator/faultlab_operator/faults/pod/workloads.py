@@ -42,7 +42,8 @@ async def _find_workloads(kube: "KubeClient", fault: PodFault) -> None:
 
     Raises NotYet if a target is already being replaced, and Refusal if one must not be removed.
     """
-    status, restart = fault.status, fault.spec.action == "restart"
+    status = fault.status
+    restart = fault.spec.action == "restart"
     pods = await kube.list("Pod", fault.target_namespace, {})
     by_name = {pod["metadata"]["name"]: pod for pod in pods}
     controllers = _ControllerCache(kube, fault.target_namespace)
@@ -103,7 +104,8 @@ class _ControllerCache:
 
         Raises Refusal if nothing would replace the pod.
         """
-        name, owner = pod["metadata"]["name"], find_controller(pod)
+        name = pod["metadata"]["name"]
+        owner = find_controller(pod)
         if owner is None or owner["kind"] == "Node":
             problem = "has no controller" if owner is None else "is a static pod"
             raise Refusal(
@@ -119,7 +121,8 @@ class _ControllerCache:
         stable_labels = [pair for pair in selector.items() if not pair[0].endswith("pod-template-hash")]
         labels = dict(stable_labels[:MAX_LABELS])
         if owner["kind"] == "ReplicaSet" and manifest and (parent := find_controller(manifest)):
-            owner, manifest = parent, await self._read_manifest(name, parent)
+            owner = parent
+            manifest = await self._read_manifest(name, parent)
         return Workload(kind=owner["kind"], name=owner["name"], uid=owner["uid"], labels=labels), manifest
 
     async def _read_manifest(self, pod: str, owner: Mapping[str, Any]) -> Object:
@@ -175,7 +178,8 @@ def _check_retries(workload: Workload, manifest: Object, removed: int) -> None:
     """
     if workload.kind != "Job" or not manifest:
         return
-    spec, status = manifest["spec"], manifest.get("status") or {}
+    spec = manifest["spec"]
+    status = manifest.get("status") or {}
     ended = {
         condition["type"] for condition in status.get("conditions") or () if condition["status"] == "True"
     }

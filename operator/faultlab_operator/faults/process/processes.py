@@ -35,7 +35,8 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
     Raises Refusal if another ProcessFault has one of the targets, and either fault is a kill, or if the
     fault is to wait for the next holder in a system without locks.
     """
-    status, spec = fault.status, fault.spec
+    status = fault.status
+    spec = fault.spec
     if spec.wait_for_next_holder and SYSTEMS[scope.system.kind].topology.awaits_next_holder is None:
         raise Refusal("NoLocks", f"a {scope.system.kind} has no lock holders: leave waitForNextHolder out")
     choose_containers(spec, status, scope)
@@ -52,12 +53,14 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
         found = [(name, scope.pods[name]) for name in status.targets if name in scope.pods]
         chosen = [Victim(name=name, container=pod.ref.container_id, node=pod.node) for name, pod in found]
         if chosen and chosen != status.killed:
-            status.killed, status.killed_at = chosen, format_time(now)
+            status.killed = chosen
+            status.killed_at = format_time(now)
 
 
 def _is_kill_due(fault: ProcessFault, now: datetime) -> bool:
     """Returns whether a kill is due: there has been none yet, or `every` has passed since the last."""
-    last, every = fault.status.killed_at, fault.spec.every
+    last = fault.status.killed_at
+    every = fault.spec.every
     if last is None:
         return True
     return every is not None and (now - parse_time(last)).total_seconds() >= every.seconds
@@ -70,7 +73,8 @@ def compute_end_shift_ms(services: "Services", fault: ProcessFault) -> float:
     Otherwise a proven pause counts from its first onset. A busy node confirms it seconds later, and that
     delay would make the first holder outlast a lease that is longer than the planned pause.
     """
-    status, wait = fault.status, fault.spec.wait_for_next_holder
+    status = fault.status
+    wait = fault.spec.wait_for_next_holder
     if wait is None:
         return 0
     if _awaits_next_holder(services, fault):
@@ -86,7 +90,8 @@ def _awaits_next_holder(services: "Services", fault: ProcessFault) -> bool:
         system = find_scope(fault, services.cache).system
     except (NotYet, Refusal):
         return False
-    awaits, manifest = SYSTEMS[system.kind].topology.awaits_next_holder, services.cache.get(*system)
+    awaits = SYSTEMS[system.kind].topology.awaits_next_holder
+    manifest = services.cache.get(*system)
     if awaits is None or manifest is None:
         return False
     return awaits(manifest, services.members.get_views(system), fault.status.targets, fault.spec.lasts.ms)
@@ -123,7 +128,8 @@ def _get_last_locations(fault: ProcessFault) -> dict[str, PodLocation]:
 
     A pod that is being created again has no location, but its agent must keep watching for it.
     """
-    status, namespace = fault.status, fault.metadata.namespace
+    status = fault.status
+    namespace = fault.metadata.namespace
     began = {onset.name for onset in status.onsets}
     return {
         victim.name: PodLocation(
@@ -172,7 +178,8 @@ def _make_kill_injection(fault: ProcessFault, refs: tuple[PodRef, ...]) -> Proce
 
 def _delays_restart(fault: ProcessFault, now: datetime) -> bool:
     """Returns whether it is too early for a successor of the container that was killed last."""
-    after, status = fault.spec.restart_after, fault.status
+    after = fault.spec.restart_after
+    status = fault.status
     if after is None or status.killed_at is None:
         return False
     if status.injected_at is None:

@@ -17,7 +17,8 @@ async def check_still_serving(agents: "Agents", fault: ProcessFault, scope: Scop
     Does nothing once that is set. Raises AgentError, also if the response came as the fault ended and so
     proves nothing.
     """
-    status, pods = fault.status, scope.pods
+    status = fault.status
+    pods = scope.pods
     if status.still_serving is not None:
         return
     restarts = fault.spec.action == "kill" and not fault.spec.keeps_down

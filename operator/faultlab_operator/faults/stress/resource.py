@@ -42,14 +42,16 @@ class CpuStress(Model):
 
     def summarize(self, totals: Mapping[str, float]) -> str:
         """Describes from the summed counters how much CPU was taken away, and how much the container got."""
-        seconds, cores = totals["seconds"], float(self.cores or 0)
+        seconds = totals["seconds"]
+        cores = float(self.cores or 0)
         if totals["hogSeconds"]:
             taken = totals["hogSeconds"] / seconds
             effect = (
                 f"competing processes used {taken:.2f} cores{_format_deviation(taken, cores, f'{cores:g}')}"
             )
         else:
-            held, requested = 100 * totals["heldSeconds"] / seconds, self.percent or 100 * cores / (cores + 1)
+            held = 100 * totals["heldSeconds"] / seconds
+            requested = self.percent or 100 * cores / (cores + 1)
             effect = (
                 f"held for {held:.0f} % of the time{_format_deviation(held, requested, f'{requested:.0f} %')}"
             )

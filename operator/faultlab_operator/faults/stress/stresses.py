@@ -31,7 +31,8 @@ def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -
 def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     """Returns, by node, the injection that stresses the fault's targets there."""
     spec = fault.spec
-    cpu, memory = spec.cpu or CpuStress(), spec.memory or MemoryStress()
+    cpu = spec.cpu or CpuStress()
+    memory = spec.memory or MemoryStress()
     return {
         node: StressInjection(
             fault.id,
@@ -50,7 +51,8 @@ def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str,
 
 def choose_verb(fault: StressFault) -> Verb:
     """Returns the words that describe the stress, such as `takes 2 cores from`."""
-    cpu, memory = fault.spec.cpu, fault.spec.memory
+    cpu = fault.spec.cpu
+    memory = fault.spec.memory
     if cpu is not None:
         amount = (
             f"{cpu.percent} % of the CPU time"

@@ -100,7 +100,8 @@ class Journal:
         """Returns (the state `back_ms` ago as an encoded `Lab`, the number of the next entry)."""
         if not back_ms:
             return self._encode_state(self._state, now_ms), self.end
-        state, first = dict(self._evicted_state), self.end - len(self._entries)
+        state = dict(self._evicted_state)
+        first = self.end - len(self._entries)
         then_ms = now_ms - back_ms
         for entry in self._entries:
             if entry.added_ms > then_ms:

@@ -106,7 +106,8 @@ class LabSnapshots:
         A system's pods that write histories count as one load. They are followed only during a run; at other
         times, `with_dashboards` takes the totals of their Locust dashboard.
         """
-        cache, hub = self._services.cache, self._services.loads
+        cache = self._services.cache
+        hub = self._services.loads
         statuses: dict[str, LoadStatus] = {}
         for obj in cache.list("LoadTest"):
             key = get_object_key(obj)
@@ -153,7 +154,8 @@ class LabSnapshots:
         has_keys = self._get_cached(("keys", key), latest, get_key_value_protocol, obj) is not None
         workloads = self._get_cached(("workloads", key), latest, get_workload_names, obj)
         ready = get_condition(obj, "Ready")
-        is_ready, message = ready.get("status") == "True", ready.get("message") or ""
+        is_ready = ready.get("status") == "True"
+        message = ready.get("message") or ""
         return (
             build_system_document(
                 key,
@@ -175,7 +177,8 @@ class LabSnapshots:
             if system.clients.histories is None:
                 continue
             for obj in self._services.cache.list(kind):
-                key, version = get_object_key(obj), obj["metadata"].get("generation")
+                key = get_object_key(obj)
+                version = obj["metadata"].get("generation")
                 yield key, self._get_cached(("writers", key), version, system.clients.histories, obj)
 
     def _iter_loads(self) -> Iterator[Load]:
@@ -189,7 +192,8 @@ class LabSnapshots:
             page = build_page_url(self._services.settings.locust_url, key.namespace, pod)
             yield _build_load(format_id(key), system, (pod,), statuses.get(format_id(key)), page)
         for key, pods in self._iter_history_writers():
-            status, clients_page = statuses.get(_make_clients_load_id(key)), None
+            status = statuses.get(_make_clients_load_id(key))
+            clients_page = None
             dashboard = find_dashboard(self._services.cache, key)
             if dashboard and self._services.loads.get_status(key.namespace, dashboard.hub_name):
                 clients_page = build_page_url(
@@ -277,7 +281,8 @@ def _build_load(
 
 def _build_fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | None) -> Fault:
     """Returns a fault's document for the page. Its description and message are empty without `masked`."""
-    status, kind = fault.status, fault.kind_name
+    status = fault.status
+    kind = fault.kind_name
     description = status.condition("Selected").message if status.is_true("Selected") else ""
     system_ref = fault.spec.selector.system if fault.spec.selector else None
     onsets = tuple(Onset(onset.name, parse_unix_ms(onset.began_at) or 0) for onset in status.onsets)
@@ -321,7 +326,8 @@ def _parse_scenario(obj: Object) -> Scenario | None:
 
 def _build_run(scenario: Scenario, masked: MaskedScenario) -> Run:
     """Returns a Scenario's document for the page, with its phases, expectations and verdict."""
-    status, metadata = scenario.status, scenario.metadata
+    status = scenario.status
+    metadata = scenario.metadata
     expect = masked.expectations
     return Run(
         at_ms=0,

@@ -88,7 +88,9 @@ class CourseHandlers:
     """Serves the course."""
 
     def __init__(self, services: Services, store: RunStore, actions: Actions) -> None:
-        self._services, self._store, self._actions = services, store, actions
+        self._services = services
+        self._store = store
+        self._actions = actions
         self._child_lock = asyncio.Lock()
         """Allows one child process at a time, since anybody who reaches the page may request a simulation."""
         self._waiting = 0

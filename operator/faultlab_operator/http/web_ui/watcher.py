@@ -161,7 +161,8 @@ class LabWatcher:
         elif key.kind == "LoadTest":
             self._mark_load(key, before, after)
         elif key.kind == "Scenario":
-            now_ms, old_warnings = self._now_ms(), _get_warnings(before)
+            now_ms = self._now_ms()
+            old_warnings = _get_warnings(before)
             for warning in _get_warnings(after):
                 if warning not in old_warnings:
                     self._journal.add(Mark(now_ms, "Warning", warning, of=after["metadata"]["uid"]), now_ms)
@@ -206,7 +207,8 @@ class LabWatcher:
 
         Skips checkpoints and old events.
         """
-        now_ms, at_ms = self._now_ms(), parse_unix_ms(event.wall_time) or 0
+        now_ms = self._now_ms()
+        at_ms = parse_unix_ms(event.wall_time) or 0
         if event.weight == "checkpoint" or at_ms < now_ms - RETENTION_MS:
             return
         self.alarms[system] += event.weight == "alarm"

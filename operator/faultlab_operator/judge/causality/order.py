@@ -71,7 +71,8 @@ class CausalOrder:
 
         They are that host's first events.
         """
-        own_host, vector = event.clocks.host, event.clocks.vector
+        own_host = event.clocks.host
+        vector = event.clocks.vector
         return {
             host: bisect_right(steps, vector.get(host, 0) - (host == own_host))
             for host, steps in self._steps.items()

@@ -28,10 +28,8 @@ def build_section(order: CausalOrder, since_ns: int) -> ReportSection:
 
     Its sentences cover all events, and its tables a few from `since_ns` on the history's clock.
     """
-    total, inversion = (
-        format_count(len(order.events), "event"),
-        find_widest_inversion(order.wall_clock_inversions),
-    )
+    total = format_count(len(order.events), "event")
+    inversion = find_widest_inversion(order.wall_clock_inversions)
     if inversion is None:
         by_wall = f"Sorted by wall clock, none of the members' {total} comes before one of its causes."
     else:
@@ -65,7 +63,8 @@ def find_widest_inversion(inversions: Sequence[Inversion]) -> Inversion | None:
 
 def describe_inversion(inversion: Inversion) -> str:
     """Returns a clause that says how much earlier than its cause an effect is stamped."""
-    cause, effect = inversion.cause.event.message, inversion.effect.event.message
+    cause = inversion.cause.event.message
+    effect = inversion.effect.event.message
     return (
         f'"{effect}" is stamped {format_duration(inversion.gap_ns)} earlier than "{cause}", '
         "which happened before it"

@@ -112,11 +112,10 @@ def _format_short_message(outcome: ConsistencyResult) -> str:
     """
     if not outcome.cycle:
         return outcome.message
-    by_index, last = {operation.index: operation for operation in outcome.window}, outcome.cycle[-1]
-    culprit, cycle = (
-        describe_operation(by_index[last.before]),
-        f"a cycle of {format_count(len(outcome.cycle), 'operation')}",
-    )
+    by_index = {operation.index: operation for operation in outcome.window}
+    last = outcome.cycle[-1]
+    culprit = describe_operation(by_index[last.before])
+    cycle = f"a cycle of {format_count(len(outcome.cycle), 'operation')}"
     if last.kind == "rw":
         return (
             f"{outcome.anomaly}: {culprit}, but had to see that "

@@ -119,7 +119,8 @@ def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckR
     if run.contents is None:
         return CheckRecord(name, "unknown", 0, 0.0, explain_workload_mismatch(name, None), exercised=False)
     check = CONTENT_CHECKS[name]
-    violations, rule = run.contents.violations.get(name), check.by
+    violations = run.contents.violations.get(name)
+    rule = check.by
     if gap_ns is not None:
         return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
     if violations is None:

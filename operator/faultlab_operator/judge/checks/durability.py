@@ -55,7 +55,8 @@ class DurabilityChecks:
 
         Passes only if a loss would have shown, and is `unknown` otherwise.
         """
-        name, started = "acknowledgedWritesKept", time.perf_counter()
+        name = "acknowledgedWritesKept"
+        started = time.perf_counter()
         durability = self.run.durability
         elapsed_ms = (time.perf_counter() - started) * 1000
         if not self.lost.total and durability.skipped:
@@ -68,7 +69,8 @@ class DurabilityChecks:
         figures = self.lost.to_figures(compute_totals(self.run.operations).last_end_ns)
         record = CheckRecord(name, "pass", durability.judged, elapsed_ms, message, figures=figures)
         if self.lost.total:
-            evidence, damage = self._build_evidence(durability), self.lost.to_damage()
+            evidence = self._build_evidence(durability)
+            damage = self.lost.to_damage()
             return replace(
                 record, result="fail", message=self.describe_losses(), evidence=evidence, damage=damage
             )
@@ -139,7 +141,8 @@ class DurabilityChecks:
         A failure counts the stale reads and has the stalest as evidence. The result is `unknown` if no
         written key was read.
         """
-        name, started = "freshReads", time.perf_counter()
+        name = "freshReads"
+        started = time.perf_counter()
         reads = self.run.staleness
         count = reads.checked
         elapsed_ms = (time.perf_counter() - started) * 1000

@@ -74,7 +74,9 @@ class CheckContext:
         `deadline` is a value of `time.monotonic()`.
         """
         run = measured.run
-        self.measured, self.times, self.steady_state = measured, times, steady_state
+        self.measured = measured
+        self.times = times
+        self.steady_state = steady_state
         self.deadline = deadline
         self.audits = audits
         self.history = HistoryChecks(run.history, run.record.weak_reads, checker, deadline, measured.gap_ns)
@@ -186,7 +188,8 @@ def _check_leader_changed(_entry: ExpectEntry, findings: CheckContext) -> CheckR
     The result is unknown if there was no earlier leader, or if the fault hit a leader that had just been
     replaced.
     """
-    elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
+    elections = findings.measured.elections
+    injected_ns = findings.measured.injected_ns
     before = elections.find_leader_before(injected_ns)
     if injected_ns is None or before is None:
         return CheckRecord("leaderChanged", "unknown", 0, 0.0, "no leader is known from before the fault")
@@ -219,7 +222,8 @@ def _check_leader_unchanged(entry: ExpectEntry, findings: CheckContext) -> Check
 
     CPU starvation before every election can excuse a failure, unless the scenario expects the anomaly.
     """
-    elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
+    elections = findings.measured.elections
+    injected_ns = findings.measured.injected_ns
     before = elections.find_leader_before(injected_ns)
     if injected_ns is None or before is None:
         return CheckRecord("leaderUnchanged", "unknown", 0, 0.0, "no leader is known from before the fault")
@@ -245,7 +249,8 @@ def _check_duration_limit(entry: ExpectEntry, findings: CheckContext) -> CheckRe
     The result is unknown if sparse writes or a busy machine leave it open whether the limit was exceeded.
     """
     name = str(entry.check)
-    measure, prefix = findings.times[name], MEASURES[name].by.clause_prefix
+    measure = findings.times[name]
+    prefix = MEASURES[name].by.clause_prefix
     try:
         limit = Duration(entry.at_most or "")
     except ValueError as error:
@@ -260,7 +265,8 @@ def _check_duration_limit(entry: ExpectEntry, findings: CheckContext) -> CheckRe
         )
         return CheckRecord(name, "pass", 0, 0.0, message)
     if measure.ms is not None:
-        length_ms, damage = measure.ms, _make_duration_damage(prefix, measure.ms, measure)
+        length_ms = measure.ms
+        damage = _make_duration_damage(prefix, measure.ms, measure)
         message = f"{format_milliseconds(length_ms)}, {measure.reason}; {expected}"
         if length_ms <= limit.ms:
             return CheckRecord(name, "pass", 0, 0.0, message, held=damage.clause)
@@ -303,10 +309,8 @@ def collect_system_checks() -> dict[str, Check[ExpectationRule]]:
 
 def _declare_model_check(name: str, held: str, violated: str) -> Check[ExpectationRule]:
     """Returns the safety check for a consistency model, whose anomaly is named `<name>Violated`."""
-    question, by = (
-        CONSISTENCY_MODELS[name].question,
-        ExpectationRule(partial(_check_consistency_model, name), safety=True),
-    )
+    question = CONSISTENCY_MODELS[name].question
+    by = ExpectationRule(partial(_check_consistency_model, name), safety=True)
     return Check(name=name, question=question, held=held, violated=violated, anomaly=f"{name}Violated", by=by)
 
 

@@ -307,7 +307,8 @@ def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> Chec
     The check is undecided if the load has another pattern, if no transactions overlapped, or if there is a
     `gap_ns`, from which operations may be missing.
     """
-    rule, started = ISOLATION_CHECKS[name].by, time.perf_counter()
+    rule = ISOLATION_CHECKS[name].by
+    started = time.perf_counter()
     transactions = run.record.scenario_spec.load.transactions
     if transactions is None or transactions.pattern != rule.pattern:
         message = f"this load cannot show it: write load.transactions.pattern: {rule.pattern}"

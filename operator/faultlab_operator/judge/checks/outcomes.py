@@ -21,9 +21,12 @@ def convert_outcome_to_record(
     violation.
     """
     name = check.name
-    checked, violation, figures = outcome.checked, outcome.violation, outcome.figures
+    checked = outcome.checked
+    violation = outcome.violation
+    figures = outcome.figures
     if violation is not None:
-        message, damage = violation.message, violation.damage
+        message = violation.message
+        damage = violation.damage
         return CheckRecord(
             name, "fail", checked, elapsed_ms, message, evidence, damage=damage, figures=figures
         )

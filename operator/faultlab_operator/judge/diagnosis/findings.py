@@ -59,7 +59,9 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Dia
     Unless the run passed, also picks the lead: the errors, crash or response that may explain the verdict.
     Raises RecordError if a file is damaged.
     """
-    containers, logs, responses = read_containers(directory), read_logs(directory), read_responses(directory)
+    containers = read_containers(directory)
+    logs = read_logs(directory)
+    responses = read_responses(directory)
     records: list[LogRecord] = []
     for log in logs.containers:
         records += read_records(log)
@@ -89,7 +91,8 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Dia
         has_faults = timeline is not None and timeline.fault_ns is not None
         if timeline and not has_faults and responses.responses:
             # The service responded with errors before any fault was injected.
-            quoted, response = errors[:1], _pick_response(responses.responses, run, timeline)
+            quoted = errors[:1]
+            response = _pick_response(responses.responses, run, timeline)
         if crashes and (not has_faults or run.record.crashes or run.record.not_serving):
             # The log of the latest restart may not have been collected yet.
             explained = (crash for crash in reversed(crashes) if _explain_crash(crash, records))
@@ -119,18 +122,21 @@ def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> ErrorTimeline
 
     Returns None for a run whose clients never began.
     """
-    record, operations = run.record, run.operations
+    record = run.record
+    operations = run.operations
     if record.load_started_at is None or not operations:
         return None
     zero_ns = parse_wall_ns(record.load_started_at)
-    load_ns, end_ns = zero_ns + operations[0].start, zero_ns + operations[-1].start
+    load_ns = zero_ns + operations[0].start
+    end_ns = zero_ns + operations[-1].start
     onsets = [parse_wall_ns(fault.onset) for fault in record.faults if fault.onset]
     if (change_ns := find_first_system_change_ns(record)) is not None:
         onsets.append(zero_ns + change_ns)
     if not onsets:
         return ErrorTimeline(load_ns)
 
-    harmful_ns, settled_ns = min(onsets), None
+    harmful_ns = min(onsets)
+    settled_ns = None
     if len(onsets) > 1 and any(
         check.result == "fail" and check.check in STEADY_CHECKS for check in verdict.checks
     ):

@@ -94,9 +94,11 @@ def parse_message(lines: Sequence[str]) -> Message:
         # .NET's console logger puts the message on the line after the level and the category.
         text = " ".join([lines[0][header.end() :], *lines[1:2]]).strip()
         severity = _rate_severity(header[1], text)
-    text, frame = text or lines[0], None
+    text = text or lines[0]
+    frame = None
     if trace := parse_stack_trace(embedded.splitlines() or lines):
-        text, frame = _TIMESTAMP.sub("", trace.exception) or text, trace.frame
+        text = _TIMESTAMP.sub("", trace.exception) or text
+        frame = trace.frame
         is_complete = bool(trace.exception) or severity > Severity.INFO
         severity = Severity.APPLICATION_TRACE if frame and is_complete else Severity.STACK_TRACE
     return Message(severity, text[:MAX_MESSAGE_LENGTH], frame, embedded)
@@ -128,15 +130,18 @@ def _read_plain(line: str) -> tuple[Severity, str]:
     if is_access_log(line):
         return Severity.INFO, line  # The history already has the statuses.
     if match := _SHORT_LEVEL.match(line):
-        level, text = _SHORT_LEVELS.get(match[match.lastindex or 0], "info"), line[match.end() :]
+        level = _SHORT_LEVELS.get(match[match.lastindex or 0], "info")
+        text = line[match.end() :]
     elif match := _LEVEL.search(line, 0, MAX_PREFIX_LENGTH):
-        level, text = match[match.lastindex or 0].lower(), _TIMESTAMP.sub("", line)
+        level = match[match.lastindex or 0].lower()
+        text = _TIMESTAMP.sub("", line)
         if not any(map(str.islower, line[: match.start()])):
             text = line[match.start() :]  # Only times and process ids precede the level.
             if line.count("[", 0, match.start()) > line.count("]", 0, match.start()):
                 text = f"[{text}"
     else:
-        level, text = "", _TIMESTAMP.sub("", line)
+        level = ""
+        text = _TIMESTAMP.sub("", line)
     return _rate_severity(level, text), text
 
 

@@ -92,13 +92,15 @@ def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
         if record and (is_cut or time_ns - last_ns > MAX_PAUSE_NS):
             yield start_ns, record
             record = []
-        text, last_ns = texts[index], time_ns
+        text = texts[index]
+        last_ns = time_ns
         if record and _is_continuation(record, text, texts[index + 1 : index + 1 + MAX_EXCEPTION_LINES]):
             record.append(text)
         elif text.strip():
             if record:
                 yield start_ns, record
-            start_ns, record = time_ns, [text]
+            start_ns = time_ns
+            record = [text]
     if record:
         yield start_ns, record
 

@@ -75,7 +75,8 @@ def _parse_python(lines: Sequence[str]) -> StackTrace | None:
     Of a chain or group, picks the last exception that passed through the application's code.
     """
     traces: list[StackTrace] = []
-    frame, in_stack = None, False
+    frame = None
+    in_stack = False
     unframed = [_GROUP_MARGIN.sub("", line) if "|" in line else line for line in lines]
     for line, following in pairwise([*unframed, ""]):
         if match := _PYTHON_FRAME.match(line):
@@ -91,7 +92,8 @@ def _parse_python(lines: Sequence[str]) -> StackTrace | None:
                 group = traces.pop()
                 frame = frame or group.frame
             traces.append(StackTrace(line, frame))
-            frame, in_stack = None, False
+            frame = None
+            in_stack = False
     if not traces:
         return StackTrace("", frame) if in_stack else None
     return next((trace for trace in reversed(traces) if trace.frame), traces[-1])
@@ -102,25 +104,32 @@ def _parse_at_frames(lines: Sequence[str]) -> StackTrace | None:
 
     The root cause is printed last. Its frames may be elided as those of its wrapper.
     """
-    exception, frame, has_stack, needs_frame = "", None, False, True
+    exception = ""
+    frame = None
+    has_stack = False
+    needs_frame = True
     for line in lines:
         text = line.strip()
         if line.startswith("Caused by: ") or text.startswith("[cause]: "):
-            exception, needs_frame = text.partition(": ")[2], True
+            exception = text.partition(": ")[2]
+            needs_frame = True
         elif text.startswith("---> "):
             exception = text.removeprefix("---> ")
         elif match := _JVM_FRAME.match(line):
             has_stack = True
             if needs_frame and not _JVM_LIBRARY.match(match[1]):
-                frame, needs_frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2]), False
+                frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2])
+                needs_frame = False
         elif match := _NODE_FRAME.match(line):
             has_stack = True
             if needs_frame and not _is_library(match[2]):
-                frame, needs_frame = Frame(match[2], int(match[3]), match[1] or ""), False
+                frame = Frame(match[2], int(match[3]), match[1] or "")
+                needs_frame = False
         elif match := _DOTNET_FRAME.match(line):
             has_stack = True
             if needs_frame and match[2] and not _is_library(match[2]):
-                frame, needs_frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2]), False
+                frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2])
+                needs_frame = False
         elif has_stack or EXCEPTION_HEADER.match(exception):
             continue  # The exception's message may have further lines.
         elif line[:1].strip() or EXCEPTION_HEADER.match(line):

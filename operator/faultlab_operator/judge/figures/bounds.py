@@ -29,7 +29,8 @@ class FigureChecks:
     """Measures the figures that a run's expectations ask for."""
 
     def __init__(self, run: RecordedRun, starvation: Starvation) -> None:
-        self._run, self._starvation = run, starvation
+        self._run = run
+        self._starvation = starvation
         self._sentences: list[Sentence] = []
 
     def check(self, entry: ExpectEntry) -> CheckRecord:
@@ -38,7 +39,9 @@ class FigureChecks:
         The result is `unknown` if the figure cannot be measured, or if a busy machine may explain a
         violation.
         """
-        figure, during, baseline = entry.check or "", entry.during or "", entry.relative_to
+        figure = entry.check or ""
+        during = entry.during or ""
+        baseline = entry.relative_to
         name = f"{figure} during {during}"
         try:
             divisor = self._measure(figure, baseline)[0] if baseline else 1

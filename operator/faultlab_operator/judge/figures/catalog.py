@@ -91,7 +91,8 @@ def _measure_error_rate(period: Period) -> tuple[float, str]:
     )
     if not served:
         raise Unmeasurable("no operation began in this period")
-    errors, total = served[False], served.total()
+    errors = served[False]
+    total = served.total()
     return (
         errors / total,
         f"clients got an error or no reply for {errors:,} of {format_count(total, 'operation')}",
@@ -129,7 +130,8 @@ def _measure_cost_per_write(period: Period, counter: str) -> tuple[float, str]:
         by_member.setdefault(event.subject, []).append((event, sample))
     cost = 0.0
     for member, samples in by_member.items():
-        (first_event, first), (last_event, last) = samples[0], samples[-1]
+        (first_event, first) = samples[0]
+        (last_event, last) = samples[-1]
         if first_event.incarnation != last_event.incarnation or last["applied"] <= first["applied"]:
             raise Unmeasurable(f"{member} restarted or applied no write in this period")
         cost += (last[counter] - first[counter]) / (last["applied"] - first["applied"])

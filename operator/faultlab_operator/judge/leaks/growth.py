@@ -62,7 +62,9 @@ class UsageComparison:
         """Raises SpecError if the entry has a malformed value. `users` is the load's concurrency."""
         assert usage.onsets_ns
         assert usage.healed_ns is not None
-        self.onset_ns, self.healed_ns, self.end_ns = usage.onsets_ns[0], usage.healed_ns, usage.end_ns
+        self.onset_ns = usage.onsets_ns[0]
+        self.healed_ns = usage.healed_ns
+        self.end_ns = usage.end_ns
         self._users = users
         tolerance = entry.tolerance or Tolerance()
         try:

@@ -123,7 +123,8 @@ def check_durability(
     quiet_from = max(
         (end for f, end in compute_totals(operations).last_end_ns.items() if f in KINDS), default=0
     )
-    view, omitted = _make_pruned_view(operations), Counter[str | None]()
+    view = _make_pruned_view(operations)
+    omitted = Counter[str | None]()
     for stretch in view.omitted if view else ():
         omitted[stretch.key] += stretch.writes
     results = map_keys(

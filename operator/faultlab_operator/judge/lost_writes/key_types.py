@@ -148,7 +148,8 @@ class _Register:
     def find_missed_write(self, read: Operation) -> Operation | None:
         """Returns the first write that superseded the read's value before the read began, or None."""
         written_ns = self._superseded_after_ns(read)
-        ends, index = self._ends, bisect_right(self._ends, written_ns)
+        ends = self._ends
+        index = bisect_right(self._ends, written_ns)
         while index < len(ends) and ends[index] < read.start:
             if self.acknowledged[index].start > written_ns:
                 return self.acknowledged[index]

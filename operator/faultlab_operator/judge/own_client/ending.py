@@ -192,7 +192,8 @@ def confirm_losses(
     if not result.lost:
         return result
     last_reads = select_last_reads(operations, final_reads)
-    read_keys, lost_indexes = {read.key for read in last_reads}, {write.index for write in result.lost}
+    read_keys = {read.key for read in last_reads}
+    lost_indexes = {write.index for write in result.lost}
     missing = [write for write in result.lost if write.key in read_keys]
     still_there = (
         op for op in operations if op.is_write and op.outcome == "ok" and op.index not in lost_indexes

@@ -141,8 +141,10 @@ def _build_final_state(
     """Compares the earlier sends with each member's final polls, to find missing and disputed messages."""
     final = _FinalPolls(polls, final_reads)
     missing: list[Operation] = []
-    disputed, unread = 0, 0
-    latest_kept_ns, is_catching_up = -math.inf, False
+    disputed = 0
+    unread = 0
+    latest_kept_ns = -math.inf
+    is_catching_up = False
     lacking: defaultdict[str | None, list[Operation]] = defaultdict(list)
     for send in (op for op in sends if get_end_ns(op) < final_reads.began_ns):
         presence = {final.has_message(member, send) for member in final.members}

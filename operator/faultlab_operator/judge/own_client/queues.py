@@ -120,7 +120,9 @@ def _build_final_state(
         return FinalState(0, ()), set()
     missing: list[Operation] = []
     tested: set[LossPoint] = set()
-    acknowledged, latest_kept_ns, is_catching_up = 0, -math.inf, False
+    acknowledged = 0
+    latest_kept_ns = -math.inf
+    is_catching_up = False
     for enqueue in operations:
         if enqueue.f != "enqueue" or enqueue.outcome != "ok" or get_end_ns(enqueue) >= final_reads.began_ns:
             continue

@@ -111,7 +111,8 @@ def analyze_contents(
 ) -> StoreContents:
     """Finds lost, repeated and unexpected values, and stale reads, in a `set` workload's reads and adds."""
     scan = _Scan(final_reads)
-    unexpected, first_unexpected = Intervals(), None
+    unexpected = Intervals()
+    first_unexpected = None
     refuted = Intervals()
     for read, values in find_unexpected_values(scan.observe(operations), "add", _get_read_values):
         refuted |= values & scan.refused

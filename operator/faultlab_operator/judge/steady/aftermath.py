@@ -27,7 +27,8 @@ def check_aftermath(entry: ExpectEntry, run: RecordedRun) -> CheckRecord:
 
     The result is unknown if the run ended earlier with such damage, or could not measure it.
     """
-    name, aftermath = str(entry.check), run.record.aftermath
+    name = str(entry.check)
+    aftermath = run.record.aftermath
     if aftermath is None:
         return CheckRecord(name, "unknown", 0, 0.0, "the time after the faults was not recorded")
     gaps: list[str] = []
@@ -36,7 +37,8 @@ def check_aftermath(entry: ExpectEntry, run: RecordedRun) -> CheckRecord:
         problems = _describe_broken_pods(run.record, excused_ns)
         held = "no link that had worked steadily stayed silent, and no pod stayed broken"
         for usual, link in aftermath.list_silent_links(entry):
-            subject, rate = f"{usual.caller} → {usual.callee}", usual.messages_per_second
+            subject = f"{usual.caller} → {usual.callee}"
+            rate = usual.messages_per_second
             if link is None:
                 gaps.append(f"{subject} was not measured")
             elif aftermath.onset_ns and max(link.before) < MIN_SHARE * rate:

@@ -61,7 +61,10 @@ class Bounds:
         `is_service` means that the requests come from a service's users, who may wait forever. A store's
         clients give up by themselves.
         """
-        self._entry, self._unit, self._before, self._is_service = entry, unit, before, is_service
+        self._entry = entry
+        self._unit = unit
+        self._before = before
+        self._is_service = is_service
         self._figure = resolve_check_name(entry)
         self._min, self._max = (_parse_bound(entry, field, unit) for field in ("atLeast", "atMost"))
         is_limited = self._figure in LATENCY_PERCENTILES and self._max is not None
@@ -73,7 +76,8 @@ class Bounds:
         The result is `unknown` with too few requests, and `fail` if the figure is within the bounds but hides
         a hang or an outage.
         """
-        entry, figure = self._entry, self._figure
+        entry = self._entry
+        figure = self._figure
         value, text = measure_figure(figure, tally)
         needed = count_needed_requests(entry)
         count = len(tally.latencies_ns) if figure in LATENCY_PERCENTILES else tally.total
@@ -86,7 +90,8 @@ class Bounds:
         is_met = (self._min is None or value >= self._min) and (self._max is None or value <= self._max)
         hidden = (self._describe_hidden_hang(tally) or self._describe_hidden_outage(tally)) if is_met else ""
         if hidden:
-            is_met, text = False, f"{text}, but {hidden}"
+            is_met = False
+            text = f"{text}, but {hidden}"
         if not self._is_proven(tally, count, is_met=is_met, is_evident=bool(hidden or tally.traffic.hangs)):
             return BoundResult(
                 "unknown",
@@ -112,7 +117,8 @@ class Bounds:
         """
         if self._figure == "throughput":
             return count > 0
-        needed, share = count_needed_requests(self._entry), get_tolerated_share(self._entry)
+        needed = count_needed_requests(self._entry)
+        share = get_tolerated_share(self._entry)
         if count >= needed:
             return True
         if is_met:
@@ -137,7 +143,8 @@ class Bounds:
         """Describes hangs that break the bound although they produced too few requests to do so, or returns
         "".
         """
-        share, whole_ns = self.tolerated_bad_share, tally.period.length_ns
+        share = self.tolerated_bad_share
+        whole_ns = tally.period.length_ns
         if share is None or not tally.traffic.hangs:
             return ""
         min_stall_ns = max(tally.requests.timeout_ns, round(self._limit_ns or 0))
@@ -165,7 +172,8 @@ class Bounds:
         """
         if self._figure != "errorRate" or self._max is None or not self._is_service:
             return ""
-        length_ns, whole_ns = measure_outages_ns(tally, tally.requests.timeout_ns), tally.period.length_ns
+        length_ns = measure_outages_ns(tally, tally.requests.timeout_ns)
+        whole_ns = tally.period.length_ns
         if length_ns <= self._max * whole_ns:
             return ""
         return (

@@ -75,7 +75,8 @@ def check_steady_state(state: SteadyState, entry: ExpectEntry) -> CheckRecord:
 
     The result is unknown if the run lacks the data for it, or was aborted before a pass was proven.
     """
-    figure, during = resolve_check_name(entry), entry.during
+    figure = resolve_check_name(entry)
+    during = entry.during
     name = f"{figure} of {make_printable(entry.endpoint)}" if entry.endpoint else figure
     name += f" during {during}" if during else ""
     if figure == RECOVERED and (unready := check_successors(name, state.record, state.starvation)):
@@ -105,8 +106,10 @@ def _check_bound(state: SteadyState, name: str, entry: ExpectEntry) -> CheckReco
     The result is `unknown` if a busy machine or the load's users may explain it, or if a bound on a later
     period was already broken before the fault.
     """
-    figure, during = resolve_check_name(entry), entry.during or ""
-    whole, bounds = state.tally(during), state.make_bounds(entry)
+    figure = resolve_check_name(entry)
+    during = entry.during or ""
+    whole = state.tally(during)
+    bounds = state.make_bounds(entry)
     tally, finding = _compare(state, whole, bounds, during)
     record = CheckRecord(name, finding.result, tally.total, 0.0, finding.message)
     if finding.result == "pass" and entry.relative_to and figure in _SPEED_CHECKS:
@@ -121,7 +124,9 @@ def _check_bound(state: SteadyState, name: str, entry: ExpectEntry) -> CheckReco
             record = state.starvation.excuse(record, tally.period.windows, describe_period(during))
         elif (earlier := _check_before_fault(state, entry)) is not None:
             result: Literal["fail", "unknown"] = "fail" if during in BASELINE_PERIODS else "unknown"
-            finding, tally, during = earlier, state.tally("before"), "before"
+            finding = earlier
+            tally = state.tally("before")
+            during = "before"
             record = CheckRecord(name, result, tally.total, 0.0, finding.message)
         requests = state.requests.select(tally.period)
         evidence = collect_evidence(requests, finding.is_offender, state.timeline.faults)
@@ -136,7 +141,8 @@ def _compare(state: SteadyState, whole: Tally, bounds: Bounds, during: str) -> t
     """
     finding = bounds.compare(whole, during)
     for fault in whole.period.split() if state.is_service and finding.result == "pass" else ():
-        tally, window = Tally(fault, state.requests), fault.windows[0]
+        tally = Tally(fault, state.requests)
+        window = fault.windows[0]
         if (alone := bounds.compare(tally, CHANGE if during == CHANGE else "fault")).result == "fail":
             when = f"from {format_history_time(window.start_ns)} to {format_history_time(window.end_ns)}"
             return tally, alone._replace(message=f"{when}, {alone.message}")
@@ -156,7 +162,8 @@ def _check_before_fault(state: SteadyState, entry: ExpectEntry) -> BoundResult |
 
     A fault is not to blame for a bound that the service did not keep without it.
     """
-    figure, before = resolve_check_name(entry), state.before
+    figure = resolve_check_name(entry)
+    before = state.before
     healthy = STEADY_CHECKS[figure].by.healthy_bound
     if before is None or entry.relative_to or not entry.get_bound(healthy) or not state.timeline.is_disturbed:
         return None
@@ -211,7 +218,8 @@ def _add_measured_value(
     state: SteadyState, record: CheckRecord, figure: str, during: str, tally: Tally, finding: BoundResult
 ) -> CheckRecord:
     """Returns the record with the measured value added, as its damage or as its `held` clause."""
-    value, start_ns = measure_figure(figure, tally)[0], tally.period.windows[0].start_ns
+    value = measure_figure(figure, tally)[0]
+    start_ns = tally.period.windows[0].start_ns
     if value is None:
         return record
     onsets_ns: list[int] = []
@@ -219,7 +227,8 @@ def _add_measured_value(
         offending = filter(finding.is_offender, state.requests.select(tally.period))
         onsets_ns = [max(start_ns, request.operation.start) for request in offending] or [start_ns]
     caveat = "users went without a good answer for longer than the bound allows" if finding.is_hidden else ""
-    endpoint, is_whole = make_printable(state.requests.endpoint), tally is state.tally(during)
+    endpoint = make_printable(state.requests.endpoint)
+    is_whole = tally is state.tally(during)
     figure_value = FigureValue(state.record, figure, during, value, endpoint, is_whole)
     return figure_value.add_to_record(record, onsets_ns, caveat)
 
@@ -230,8 +239,10 @@ def _check_recovered(state: SteadyState, name: str, entry: ExpectEntry) -> Check
     Raises Unmeasurable if the run cannot confirm a recovery, for example because the load ended too soon.
     """
     limit = Duration(entry.at_most or "")
-    limit_ns, expected = limit.ms * NS_PER_MS, f"at most {limit.seconds:g} s expected"
-    worst, last = max(state.recoveries, key=lambda recovery: recovery.after_ns), state.recoveries[-1]
+    limit_ns = limit.ms * NS_PER_MS
+    expected = f"at most {limit.seconds:g} s expected"
+    worst = max(state.recoveries, key=lambda recovery: recovery.after_ns)
+    last = state.recoveries[-1]
     if worst.after_ns > limit_ns:
         return _judge_late_recovery(state, name, expected, worst, limit_ns)
     if last.symptom and not last.is_confirmed:
@@ -270,7 +281,8 @@ def _judge_late_recovery(
     state: SteadyState, name: str, expected: str, worst: Recovery, limit_ns: float
 ) -> CheckRecord:
     """Returns a failure for a late recovery, or `unknown` if something else may explain it."""
-    baseline, healed_ns = state.baseline, worst.period.windows[0].start_ns
+    baseline = state.baseline
+    healed_ns = worst.period.windows[0].start_ns
 
     def select_late_requests() -> Iterator[JudgedRequest]:
         requests = select_recovery_requests(state.requests, worst.period)

@@ -80,7 +80,9 @@ def build_evidence_tables(evidence: Any, max_requests: int = MAX_REQUESTS) -> tu
     """Returns the tables for the result of `collect_evidence`, or none for evidence of another kind."""
     if not isinstance(evidence, Mapping) or "requests" not in evidence:
         return ()
-    endpoints, requests, count = evidence["endpoints"], evidence["requests"][:max_requests], evidence["count"]
+    endpoints = evidence["endpoints"]
+    requests = evidence["requests"][:max_requests]
+    count = evidence["count"]
     heading = "By endpoint"
     if len(endpoints) > MAX_ROWS:
         heading += f", the worst {MAX_ROWS} of {len(endpoints)}"
@@ -117,7 +119,8 @@ def build_evidence_tables(evidence: Any, max_requests: int = MAX_REQUESTS) -> tu
 
 def describe_request_failure(request: Mapping[str, Any]) -> str:
     """Describes one of the evidence's `requests`, with the client's own error text if that adds something."""
-    problem, error = str(request["problem"]), request["error"] or ""
+    problem = str(request["problem"])
+    error = request["error"] or ""
     if problem.startswith("status"):
         return problem
     if request["status"] and not error.startswith("rejected"):

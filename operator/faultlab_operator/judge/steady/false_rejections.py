@@ -26,7 +26,8 @@ _WRITE_METHODS: Final = ("POST", "PUT", "PATCH", "DELETE")
 
 def check_false_rejections(requests: RequestClassifier, timeline: Timeline) -> CheckRecord:
     """Fails if a request was rejected only during a fault. The result is never unknown."""
-    name, checked = NO_FALSE_REJECTIONS.name, len(requests.operations)
+    name = NO_FALSE_REJECTIONS.name
+    checked = len(requests.operations)
     during = timeline.merge_fault_windows(fault.window for fault in timeline.faults)
     rejected = _find_false_rejections(requests, during) if during.windows else {}
     if not rejected:
@@ -55,7 +56,8 @@ def _find_false_rejections(requests: RequestClassifier, during: Period) -> dict[
     usual_statuses: defaultdict[str, set[int]] = defaultdict(set)
     candidates: list[JudgedRequest] = []
     for request in requests.select(Period.between(0, during.cutoff_ns)):
-        operation, fingerprint = request.operation, request.operation.value
+        operation = request.operation
+        fingerprint = request.operation.value
         status = get_status_code(operation) or 0
         method, _, path = request.endpoint.partition(" ")
         is_success = operation.outcome == "ok" and status < 400

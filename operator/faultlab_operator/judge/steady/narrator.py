@@ -47,7 +47,9 @@ class ServiceNarrator:
     """Describes what happened to a service in one run, whatever the scenario expected."""
 
     def __init__(self, record: RunRecord, steady: SteadyState, events: Sequence[RunEvent]) -> None:
-        self._record, self._steady, self._events = record, steady, events
+        self._record = record
+        self._steady = steady
+        self._events = events
         periods = steady.timeline.list_periods(PERIODS if steady.timeline.is_disturbed else PERIODS[:1])
         self._tallies = {name: steady.tally(name) for name in periods}
         self._recoveries: list[Recovery] = []
@@ -102,7 +104,8 @@ class ServiceNarrator:
 
         Returns None if every such stretch is too short.
         """
-        timeline, after = self._steady.timeline, self._tallies.get("after")
+        timeline = self._steady.timeline
+        after = self._tallies.get("after")
         until_ns = timeline.end_ns if after is None else after.period.windows[0].start_ns
         healed_windows = (healed.windows[0] for healed in timeline.list_recovery_periods())
         windows = (Window(healed.start_ns, min(healed.end_ns, until_ns)) for healed in healed_windows)
@@ -113,7 +116,8 @@ class ServiceNarrator:
 
     def build_story(self) -> Story:
         """Narrates the baseline, faults and recoveries in order. The worst fault provides the headline."""
-        record, before = self._record, self._steady.before
+        record = self._record
+        before = self._steady.before
         opening = [] if before is None else self._describe_baseline(before)
         chapters = list(self._build_chapters())
         timed = list(chain.from_iterable(chapter.sentences for chapter in chapters))
@@ -155,7 +159,8 @@ class ServiceNarrator:
         timeline = self._steady.timeline
         failures: dict[Sentence, int] = {}
         for rollout in timeline.rollouts:
-            text, failed = rollout.describe(), 0
+            text = rollout.describe()
+            failed = 0
             period = timeline.merge_fault_windows([timeline.get_rollout_window(rollout)])
             if period.windows:
                 tally = Tally(period, self._steady.requests)
@@ -209,9 +214,11 @@ class ServiceNarrator:
         timeline = self._steady.timeline
         records = {fault.name: fault for fault in self._record.faults}
         for fault in timeline.faults[:MAX_SENTENCES]:
-            window, period = fault.window, timeline.merge_fault_windows([fault.window])
+            window = fault.window
+            period = timeline.merge_fault_windows([fault.window])
             sentences = describe_fault(records[fault.name], self._record, window)
-            severity, result = 0.0, ""
+            severity = 0.0
+            result = ""
             if period.windows:
                 tally = Tally(period, self._steady.requests)
                 which = "the fault" if len(timeline.faults) == 1 else fault.name
@@ -253,7 +260,8 @@ class ServiceNarrator:
         spared = len(tally.sent) > len(tally.failures)
         if spared and len(tally.failures) <= MAX_NAMED:
             yield f"Only {join_names(sorted(tally.failures))} failed."
-        gap, before = tally.longest_gap, self._steady.before
+        gap = tally.longest_gap
+        before = self._steady.before
         usual_ns = 0 if before is None else before.longest_gap.length_ns
         if gap.length_ns >= max(MIN_OUTAGE_NS, 2 * usual_ns):
             yield (
@@ -301,7 +309,8 @@ def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
 
 def _describe_outcomes(tally: Tally) -> str:
     """Returns a clause with how many of the requests failed, in which ways, and their p99."""
-    requests, p99_ns = format_count(tally.total, "request"), tally.percentile_ns(99)
+    requests = format_count(tally.total, "request")
+    p99_ns = tally.percentile_ns(99)
     if not tally.total:
         text = "no request was counted"
     elif tally.failed:
@@ -315,7 +324,8 @@ def _describe_outcomes(tally: Tally) -> str:
 
 def _build_period_figures(name: str, tally: Tally) -> PeriodFigures:
     """Returns a period's counts, throughput, availability and latencies in the verdict's format."""
-    p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)
+    p50_ns = tally.percentile_ns(50)
+    p99_ns = tally.percentile_ns(99)
     return PeriodFigures(
         name=name,
         seconds=tally.period.length_ns / NS_PER_S,
@@ -332,7 +342,8 @@ def _build_period_table(tallies: Mapping[str, Tally], labels: Mapping[str, str])
     """Returns the table "Requests by period", with a row of counts and latencies for each tally."""
     rows: list[tuple[str, ...]] = []
     for name, tally in tallies.items():
-        p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)
+        p50_ns = tally.percentile_ns(50)
+        p99_ns = tally.percentile_ns(99)
         row = (
             labels[name],
             format_duration(tally.period.length_ns),

@@ -104,7 +104,8 @@ class NewConnections:
         by_period: list[ConnectionFigures] = []
         for name, period in timeline.list_periods(PERIODS if has_faults else PERIODS[:1]).items():
             windows = period.windows
-            attempts, fewest = self.select_attempts(windows), self.endpoints.find_min_ready(windows)
+            attempts = self.select_attempts(windows)
+            fewest = self.endpoints.find_min_ready(windows)
             if attempts or fewest is not None:
                 failed = sum(attempt.is_failure for attempt in attempts)
                 excused = sum(bool(attempt.problem) for attempt in attempts) - failed
@@ -164,11 +165,10 @@ class NewConnections:
             )
             clauses.append(f"the Service {self.endpoints.service} had no ready endpoint for {length}")
         if problems := Counter(attempt.problem for attempt in attempts if attempt.is_failure):
-            failed, kinds = problems.total(), ", ".join(problem for problem, _ in problems.most_common())
-            tried, share = (
-                format_count(len(attempts), "new connection"),
-                format_percent(failed / len(attempts)),
-            )
+            failed = problems.total()
+            kinds = ", ".join(problem for problem, _ in problems.most_common())
+            tried = format_count(len(attempts), "new connection")
+            share = format_percent(failed / len(attempts))
             clauses.append(f"{failed:,} of {tried} failed ({share}: {kinds})")
         return ", and ".join(clauses)
 

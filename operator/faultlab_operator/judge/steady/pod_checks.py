@@ -38,7 +38,8 @@ def check_pods(
     A violation is `unknown` if starvation explains it or if it also occurred before the faults, and so is a
     pass in an aborted run.
     """
-    name, when = str(entry.check), describe_period(entry.during) if entry.during else "under load"
+    name = str(entry.check)
+    when = describe_period(entry.during) if entry.during else "under load"
     decide = _check_restarts if name == RESTARTS else _check_ready_endpoints
     try:
         windows = (
@@ -69,8 +70,10 @@ def _check_ready_endpoints(
 
     Otherwise the result is unknown if too much of that time was not recorded.
     """
-    endpoints, minimum = ServiceEndpoints(record), float(entry.at_least or 0)
-    fewest, expected = endpoints.find_min_ready(windows), f"at least {entry.at_least} expected"
+    endpoints = ServiceEndpoints(record)
+    minimum = float(entry.at_least or 0)
+    fewest = endpoints.find_min_ready(windows)
+    expected = f"at least {entry.at_least} expected"
     subject = f"the Service {endpoints.service} had"
     if fewest is not None and fewest < minimum:
         count = f"only {format_count(fewest, 'ready endpoint')}" if fewest else "no ready endpoint"
@@ -98,7 +101,8 @@ def _check_restarts(
     """
     if record.restarts is None or record.load_started_at is None:
         return CheckRecord(RESTARTS, "unknown", 0, 0.0, "the containers' restarts were not recorded")
-    zero_ns, expected = parse_wall_ns(record.load_started_at), f"at most {entry.at_most} expected"
+    zero_ns = parse_wall_ns(record.load_started_at)
+    expected = f"at most {entry.at_most} expected"
     restarts: list[Restart] = []
     for restart in record.restarts.restarts:
         time_ns = restart.time_ns - zero_ns

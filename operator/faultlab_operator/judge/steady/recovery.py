@@ -211,7 +211,8 @@ def measure_recovery(requests: RequestClassifier, period: Period, baseline: Base
     if (
         low_until_ns := _find_low_throughput_end_ns(seconds, after_ns, window.length_ns, baseline)
     ) is not None:
-        after_ns, symptom = low_until_ns, "fewer requests were served than before"
+        after_ns = low_until_ns
+        symptom = "fewer requests were served than before"
     since = sum(second.total for second in seconds[after_ns // NS_PER_S :])
     recovery = Recovery(period, after_ns, symptom, since)
     served_since = sum(second.total - second.failed for second in seconds[back_after_ns // NS_PER_S :])
@@ -222,9 +223,11 @@ def measure_recovery(requests: RequestClassifier, period: Period, baseline: Base
 
 def _find_symptoms(seconds: Sequence[_Second], baseline: Baseline) -> Iterable[tuple[int, str]]:
     """Yields (end, clause) for each abnormal second. The end is in nanoseconds since the heal."""
-    tail, slow_seconds = _Second(), 0
+    tail = _Second()
+    slow_seconds = 0
     for index in reversed(range(len(seconds))):
-        second, earlier = seconds[index], seconds[index - 1] if index else _Second()
+        second = seconds[index]
+        earlier = seconds[index - 1] if index else _Second()
         tail.total += second.total
         tail.failed += second.failed
         tail.slow += second.slow
@@ -244,7 +247,8 @@ def _find_endpoint_symptoms(
     requests: RequestClassifier, period: Period, baseline: Baseline
 ) -> Iterable[tuple[int, str]]:
     """Applies `_find_symptoms` to each endpoint, whose few failures would pass for the usual errors."""
-    window, before = period.windows[0], baseline.tally
+    window = period.windows[0]
+    before = baseline.tally
     for stall in find_endpoint_stalls(Tally(period, requests), requests.timeout_ns, before):
         yield stall.end_ns - window.start_ns, _FAILED
     by_endpoint: dict[str, list[_Second]] = {}
@@ -263,7 +267,8 @@ def _find_low_throughput_end_ns(
     seconds: Sequence[_Second], from_ns: int, length_ns: int, baseline: Baseline
 ) -> int | None:
     """Returns until when throughput stayed low after `from_ns`, or None if it did not."""
-    served, is_shortest = 0.0, True
+    served = 0.0
+    is_shortest = True
     for index in reversed(range(ceil(from_ns / NS_PER_S), len(seconds))):
         served += seconds[index].served
         tail_ns = length_ns - index * NS_PER_S

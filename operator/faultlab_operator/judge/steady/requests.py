@@ -155,7 +155,8 @@ class RequestClassifier:
         A request that is still open and within its timeout is left out.
         """
         windows = iter(period.windows)
-        window, min_overlap_ns = next(windows), 1 if period.is_fault else self.timeout_ns
+        window = next(windows)
+        min_overlap_ns = 1 if period.is_fault else self.timeout_ns
         for operation in self._select_open_between(window.start_ns, period.windows[-1].end_ns):
             while operation.start >= window.end_ns:
                 window = next(windows)

@@ -80,7 +80,8 @@ def _describe_unclassified(state: SteadyState, entry: ExpectEntry) -> str:
 
     Raises Unmeasurable.
     """
-    failures, timeline = state.record.scenario_spec.failures, state.timeline
+    failures = state.record.scenario_spec.failures
+    timeline = state.timeline
     if not failures or "rejected" in failures:
         return ""
     requests = state.select_endpoint(entry.endpoint).requests
@@ -106,10 +107,13 @@ def find_service_doubts(state: SteadyState) -> list[Reason]:
     reasons += find_affinity_doubts(state.record)
     # The other pods may have served every request, and only more time would show whether it comes back.
     for crash in state.record.crashes[:MAX_ROWS]:
-        pod, container, code = crash.pod, crash.container, crash.exit_code
+        pod = crash.pod
+        container = crash.container
+        code = crash.exit_code
         reasons.append(doubts.POD_CRASHED.make_reason(pod=pod, container=container, code=code))
     with suppress(Unmeasurable):
-        before, during = state.tally("before"), state.tally("fault")
+        before = state.tally("before")
+        during = state.tally("fault")
         reasons += _find_never_served_doubts(state, before, during)
         if state.users.departed_count and is_deserted(during.period, before):
             reasons.append(doubts.USERS_LEFT.make_reason())
@@ -124,7 +128,8 @@ def _find_refused_user_doubts(state: SteadyState) -> list[Reason]:
     """Returns a doubt for each period in which the load kept a bound that new connections broke."""
     by_period: dict[str, Reason] = {}
     for entry in state.record.scenario_spec.expect:
-        check, during = resolve_check_name(entry), entry.during or "after"
+        check = resolve_check_name(entry)
+        during = entry.during or "after"
         if check not in ("errorRate", "availability", RECOVERED) or during in by_period:
             continue
         with suppress(Unmeasurable):
@@ -149,7 +154,8 @@ def _get_tolerated_refusals(state: SteadyState, entry: ExpectEntry) -> float:
 
 def _find_never_served_doubts(state: SteadyState, before: Tally, during: Tally) -> Iterator[Reason]:
     """Yields the doubts about the endpoints whose requests all failed, in both periods."""
-    sent, failures = before.sent + during.sent, before.failures + during.failures
+    sent = before.sent + during.sent
+    failures = before.failures + during.failures
     unserved = [
         endpoint
         for endpoint in before.sent

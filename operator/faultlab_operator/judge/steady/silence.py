@@ -78,7 +78,8 @@ class Silences:
         self, requests: RequestClassifier, timeline: Timeline, may_have_lost_users: Callable[[Window], bool]
     ) -> None:
         """`may_have_lost_users` says whether the load may have lost an endpoint's users in a window."""
-        self._timeline, self._may_have_lost_users = timeline, may_have_lost_users
+        self._timeline = timeline
+        self._may_have_lost_users = may_have_lost_users
         self._faults = timeline.merge_fault_windows(fault.window for fault in timeline.faults).windows
         self._recovery_windows = [period.windows[0] for period in timeline.list_recovery_periods()]
         self._usages: dict[str, EndpointUsage] = {}
@@ -133,7 +134,8 @@ class Silences:
         """Yields the unusually long gaps that faults caused in a steadily used endpoint's requests, and any
         silence of only some users.
         """
-        usage, end_ns = self._usages[name], self._timeline.end_ns
+        usage = self._usages[name]
+        end_ns = self._timeline.end_ns
         pace = usage.measure_steady_pace(self._before)
         if pace is None:
             return
@@ -164,7 +166,9 @@ class Silences:
 
         Returns None if no user did, or if too few requests are missing to tell.
         """
-        usage, onset_ns, last_window = self._usages[name], self._timeline.onset_ns, self._recovery_windows[-1]
+        usage = self._usages[name]
+        onset_ns = self._timeline.onset_ns
+        last_window = self._recovery_windows[-1]
         tail = Window(last_window.start_ns + last_window.length_ns // 2, last_window.end_ns)
         earlier = usage.get_indexes_before(onset_ns)
         stopped = {
@@ -178,13 +182,14 @@ class Silences:
         # any user is the yardstick.
         calm = (Window(0, onset_ns), *self._recovery_windows)
         min_length_ns = _get_min_silence_ns(max(map(usage.find_longest_user_gap_ns, calm)))
-        lost, since_ns, due, per_second = 0, 0, 0.0, 0.0
+        lost = 0
+        since_ns = 0
+        due = 0.0
+        per_second = 0.0
         for user, indexes in stopped.items():
             user_usage = usage.select_user(user)
-            gap, pace = (
-                Window(max(user_usage.ends), last_window.end_ns),
-                user_usage.measure_steady_pace(self._before),
-            )
+            gap = Window(max(user_usage.ends), last_window.end_ns)
+            pace = user_usage.measure_steady_pace(self._before)
             if pace is None or not (user_due := self._count_due(gap, pace, min_length_ns)):
                 continue
             if _find_cause(gap, self._faults, user_usage, pace) and not self._chose_to_stop(

@@ -39,7 +39,8 @@ class SteadyState:
 
     def __init__(self, measured: Measurements, requests: RequestClassifier | None = None) -> None:
         """Without `requests`, all requests count, as the scenario classifies them."""
-        self._measured, self.record = measured, measured.record
+        self._measured = measured
+        self.record = measured.record
         self.requests = requests or RequestClassifier(measured.run.operations, self.record.scenario_spec)
         self.is_service = self.record.is_request_load
         """Whether the load is users who can wait, back off, leave or die. A store's clients do not."""

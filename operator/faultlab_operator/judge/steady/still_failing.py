@@ -67,7 +67,9 @@ class _Route:
         """Marks the route as having worked, and forgets its failures so far."""
         if self.last is not None:
             self.failures = FailureCounter()
-        self.has_worked, self.last, self.unexcused = True, None, 0
+        self.has_worked = True
+        self.last = None
+        self.unexcused = 0
         del self.recent_starts[:]
 
     def fail(self, request: JudgedRequest) -> None:
@@ -114,7 +116,8 @@ class FailingEndpoints:
         self._usual_error_rate = 0.0
         self.by_period: dict[Period, list[FailingEndpoint]] = {}
         """The endpoints that were failing at the end of each recovery period, in order of the periods."""
-        periods, from_ns = timeline.list_recovery_periods(), timeline.onset_ns
+        periods = timeline.list_recovery_periods()
+        from_ns = timeline.onset_ns
         if periods:
             self._read_before(timeline)
         for period in periods:
@@ -129,7 +132,8 @@ class FailingEndpoints:
 
     def extend_recovery(self, recovery: Recovery) -> Recovery:
         """Returns the recovery marked as open, and prolonged, if an endpoint is still failing."""
-        failing, window = self.by_period[recovery.period], recovery.period.windows[0]
+        failing = self.by_period[recovery.period]
+        window = recovery.period.windows[0]
         if not failing:
             return recovery
         until_ns = max(endpoint.last.end_ns for endpoint in failing) - window.start_ns

@@ -56,12 +56,15 @@ class RequestTimes:
 
     def _measure_hanging(self, gap: Window) -> HangingGap:
         """Measures for how long within the gap any request hung, until when, and how many requests did."""
-        total_ns, counted_to, requests = 0, gap.start_ns, 0
+        total_ns = 0
+        counted_to = gap.start_ns
+        requests = 0
         for hang in self.hangs:
             requests += hang.overlap_ns(gap) > 0
             start_ns, end_ns = max(hang.start_ns, counted_to), min(hang.end_ns, gap.end_ns)
             if end_ns > start_ns:
-                total_ns, counted_to = total_ns + end_ns - start_ns, end_ns
+                total_ns = total_ns + end_ns - start_ns
+                counted_to = end_ns
         return HangingGap(total_ns, counted_to, requests)
 
 
@@ -70,7 +73,9 @@ class Tally:
 
     def __init__(self, period: Period, requests: RequestClassifier, lost_ns: int = 0) -> None:
         """Counts the period's requests. `lost_ns` is the time that does not count against the throughput."""
-        self.period, self.requests, self._lost_ns = period, requests, lost_ns
+        self.period = period
+        self.requests = requests
+        self._lost_ns = lost_ns
         self.sent: Counter[str] = Counter()
         """The number of requests to each endpoint. `failures` has the failed ones."""
         self.failures: Counter[str] = Counter()
@@ -92,7 +97,8 @@ class Tally:
         self._outcomes: defaultdict[int, list[int]] = defaultdict(lambda: [0, 0])
         """The numbers of served and of failed requests, by the index in `_seconds`."""
         self._long_successes = 0
-        latencies, long_latencies = array("q"), array("q")
+        latencies = array("q")
+        long_latencies = array("q")
         for request in requests.select(period):
             if not request.problem and self._is_unconfirmed(request.end_ns):
                 self._record_success(request)  # The gaps and the rate cover the whole window.
@@ -134,7 +140,8 @@ class Tally:
 
     def _count(self, request: JudgedRequest) -> None:
         """Adds a request to the counts by endpoint, user and second, and records its failure or success."""
-        endpoint, start_ns = self.get_endpoint(request), request.operation.start
+        endpoint = self.get_endpoint(request)
+        start_ns = request.operation.start
         self.sent[endpoint] += 1
         self.users[request.user] += 1
         first = last = bisect_right(self._starts, start_ns) - 1

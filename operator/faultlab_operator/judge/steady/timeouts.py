@@ -51,7 +51,9 @@ class LateResponses:
     """The endpoints that took longer than their timeout while no fault was active."""
 
     def __init__(self, requests: RequestClassifier, before: Period, unstarved: UnstarvedClassifier) -> None:
-        self._requests, self._before, self._unstarved = requests, before, unstarved
+        self._requests = requests
+        self._before = before
+        self._unstarved = unstarved
         self._by_path: dict[str, LatePath] = {}
         self._failed_otherwise: set[str] = set()
         self._late: Counter[str] = Counter()
@@ -67,7 +69,8 @@ class LateResponses:
 
         Keeps the slowest late request of each path, preferring those that were answered.
         """
-        operation, path = request.operation, _get_path(request.endpoint)
+        operation = request.operation
+        path = _get_path(request.endpoint)
         is_open = operation.completed is None or operation.completed > before.cutoff_ns
         is_good = operation.outcome == "ok" or (not is_open and get_status_code(operation) is not None)
         if not request.is_only_late or not (is_good or is_open):
@@ -76,7 +79,8 @@ class LateResponses:
         self._late[path] += 1
         if is_good and operation.completed is not None:
             request = request._replace(end_ns=operation.completed)
-        previous, late = self._by_path.get(path), LatePath(path, request, is_good)
+        previous = self._by_path.get(path)
+        late = LatePath(path, request, is_good)
         if previous is None or (is_good, request.latency_ns) > (
             previous.was_answered,
             previous.longest.latency_ns,
@@ -124,7 +128,8 @@ class LateResponses:
             return ""
         slow = (late for late in self._by_path.values() if self._unstarved.discount(late.longest).failed)
         slowest = sorted(slow, key=lambda late: -late.longest.latency_ns)[:MAX_NAMED]
-        starvation, windows = self._unstarved.starvation, self._before.windows
+        starvation = self._unstarved.starvation
+        windows = self._before.windows
         if not slowest:
             return starvation.describe(windows, "before the fault")
         entries: list[str] = []
@@ -156,7 +161,8 @@ def _get_path(endpoint: str) -> str:
 
 def _describe(late: LatePath) -> str:
     """Returns a clause that compares the path's longest wait with its timeout."""
-    timeout, waited = late.longest.timeout, format_duration(late.longest.latency_ns)
+    timeout = late.longest.timeout
+    waited = format_duration(late.longest.latency_ns)
     limit = f"{'its own timeout' if timeout.entry else 'requestTimeout'} of {format_duration(timeout.ns)}"
     if late.was_answered:
         return f"{late.path} succeeded after up to {waited}, which is later than {limit}"
@@ -189,7 +195,8 @@ def find_timeout_doubts(
     """
     if timeline.end_ns <= timeline.start_ns:
         return
-    whole, judged_until_ns = Period.between(0, timeline.end_ns), judged_until_ns or timeline.end_ns
+    whole = Period.between(0, timeline.end_ns)
+    judged_until_ns = judged_until_ns or timeline.end_ns
     # A longer timeout that matches nothing can only make the run stricter than it was meant to be.
     timeouts = requests.timeouts
     for entry in requests.find_unused_timeouts():
@@ -209,6 +216,7 @@ def find_timeout_doubts(
         # A long poll is always open, so it is suspect only once it has waited for longer than any response.
         usual_ns = longest_ns[request.timeout.entry] + requests.timeout_ns
         if request.timeout.is_long and request.latency_ns > usual_ns:
-            waited, timeout = format_duration(request.latency_ns), format_duration(request.timeout.ns)
+            waited = format_duration(request.latency_ns)
+            timeout = format_duration(request.timeout.ns)
             yield doubts.STILL_OPEN.make_reason(endpoint=request.endpoint, waited=waited, timeout=timeout)
             return

@@ -34,7 +34,9 @@ def describe_uncounted_errors(requests: RequestClassifier, timeline: Timeline, p
 
 def _count(requests: RequestClassifier, period: Period) -> tuple[int, int, str]:
     """Returns the number of uncounted errors, the number of all requests, and the first such error."""
-    count, total, first_error = 0, 0, ""
+    count = 0
+    total = 0
+    first_error = ""
     for request in requests.select(period):
         total += 1
         if request.is_uncounted_error:

@@ -23,7 +23,9 @@ class UnstarvedClassifier(RequestClassifier):
         # Unclassified errors need not count here: this view can excuse a failure, but gives no pass.
         super().__init__(measured.operations, measured.spec, measured.endpoint, measured.further_timeouts_ms)
         self.ignores_keep_alive_races = measured.ignores_keep_alive_races
-        self._measured, self.starvation, self._usual_ns = measured, starvation, usual_ns
+        self._measured = measured
+        self.starvation = starvation
+        self._usual_ns = usual_ns
 
     def lost_ns(self, window: Window) -> int:
         """Returns how much of the window the run lost to CPU starvation."""
@@ -49,7 +51,8 @@ class UnstarvedClassifier(RequestClassifier):
 
         A request that would have failed anyway stays failed.
         """
-        operation, delay_ns = request.operation, self.starvation.delay_ns(request.span, self._usual_ns)
+        operation = request.operation
+        delay_ns = self.starvation.delay_ns(request.span, self._usual_ns)
         backlog_ns = self.lost_ns(Window(min(operation.due, operation.start), operation.start))
         faster = request._replace(excused_ns=delay_ns + backlog_ns)
         if not request.failed or faster.latency_ns > request.timeout.ns:
@@ -69,7 +72,8 @@ class UnstarvedClassifier(RequestClassifier):
 
     def _was_alive(self, request: JudgedRequest) -> bool:
         """Returns whether its route served another request meanwhile, or within as long again."""
-        ends_ns, span = self._successes[_get_route(request.operation)], request.span
+        ends_ns = self._successes[_get_route(request.operation)]
+        span = request.span
         return bisect_left(ends_ns, span.start_ns) < bisect_left(ends_ns, span.end_ns + span.length_ns)
 
     @cached_property

@@ -155,8 +155,10 @@ def find_longest_gap_ns(times_ns: Sequence[int]) -> int:
 
 def _count_bursts_once(starts: Sequence[int], burst_ns: int) -> int:
     """Counts the sorted starts, skipping those within `burst_ns` of the last one that was counted."""
-    count, next_ns = 0, 0
+    count = 0
+    next_ns = 0
     for start_ns in starts:
         if start_ns >= next_ns:
-            count, next_ns = count + 1, start_ns + burst_ns
+            count = count + 1
+            next_ns = start_ns + burst_ns
     return count

@@ -23,7 +23,9 @@ class LoadUsers:
     """What a service's load reported about its users. Histories of earlier releases have no such report."""
 
     def __init__(self, run: RecordedRun, timeline: Timeline, changes: Sequence[LoadChange]) -> None:
-        self._record, self._timeline, self._changes = run.record, timeline, changes
+        self._record = run.record
+        self._timeline = timeline
+        self._changes = changes
         self._report = read_users_report(run)
         self.exceptions = _group_by_line(self._report.exceptions)
 

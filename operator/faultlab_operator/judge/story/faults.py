@@ -42,7 +42,8 @@ def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> lis
     if fault.action and fault.onsets:
         return list(_describe_process_fault(fault, record, window.end_ns))
     fault, record = _rewind_to_onset(fault, record)
-    reachability, lasted = compute_reachability(fault, record), _format_length(fault, window)
+    reachability = compute_reachability(fault, record)
+    lasted = _format_length(fault, window)
     if fault.when and fault.began_at is None:
         awaited = "its target's next write" if fault.when == "beforeWrite" else f"the failpoint {fault.when}"
         clause = f"a fault began to wait for {awaited}, but was never seen to trigger"

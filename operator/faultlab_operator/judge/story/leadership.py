@@ -77,7 +77,9 @@ class LeadershipNarrator:
 
     def describe_during_fault(self) -> Iterator[Sentence]:
         """Yields sentences on who had a majority, who was elected, and what became of the old leader."""
-        start_ns, end_ns, old = self.window.start_ns, self.window.end_ns, self.old_leader
+        start_ns = self.window.start_ns
+        end_ns = self.window.end_ns
+        old = self.old_leader
         yield from (Sentence(start_ns, text) for text in self._describe_situation())
         if self.elected:
             new = self.elected[0]
@@ -101,7 +103,8 @@ class LeadershipNarrator:
 
         Applies only to a fault that ended before the next began.
         """
-        healed_ns, new = self.window.end_ns, self.elected_later
+        healed_ns = self.window.end_ns
+        new = self.elected_later
         leader = find_leader_at(self.periods, healed_ns - 1)
         if new is not None:
             if leader is not None:
@@ -143,14 +146,18 @@ class LeadershipNarrator:
 
     def _describe_reach(self, member: str) -> str:
         """Returns a clause that says how many of the voters the member could reach."""
-        votes, total = self.reachability.count_votes(member), len(self.reachability.voters)
+        votes = self.reachability.count_votes(member)
+        total = len(self.reachability.voters)
         return f"{member} could reach {votes} of the {total} members, counting itself"
 
     def _describe_situation(self) -> Iterator[str]:
         """Yields at most one sentence on who could reach a majority or, if none is needed, on who led."""
-        reachability, old, groups = self.reachability, self.old_leader, self.reachability.find_groups()
+        reachability = self.reachability
+        old = self.old_leader
+        groups = self.reachability.find_groups()
         subject = "every decision" if self.decides_by_majority else "electing a leader"
-        total, needed = len(reachability.voters), f"{subject} needs a majority of {reachability.quorum}"
+        total = len(reachability.voters)
+        needed = f"{subject} needs a majority of {reachability.quorum}"
         if not self._needs_majority:
             if old is not None and not self.elected and self._is_disabled(old):
                 yield f"{old.leader} was the {self.title}."

@@ -56,12 +56,11 @@ def describe_lost_ending(
 
     `useful_operations` are the operations without the lost writes.
     """
-    acknowledged, survived = (
-        compute_totals(operations).acknowledged,
-        compute_totals(useful_operations).acknowledged,
-    )
+    acknowledged = compute_totals(operations).acknowledged
+    survived = compute_totals(useful_operations).acknowledged
     if survived and acknowledged[-1] - survived[-1] >= NS_PER_S:
-        length, since = format_duration(acknowledged[-1] - survived[-1]), format_history_time(survived[-1])
+        length = format_duration(acknowledged[-1] - survived[-1])
+        since = format_history_time(survived[-1])
         yield f"None of the writes acknowledged in the last {length}, after {since}, survived."
 
 

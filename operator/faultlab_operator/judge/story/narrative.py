@@ -241,7 +241,9 @@ def _build_chapter(
     narrator: LeadershipNarrator,
 ) -> _Chapter:
     """Narrates one fault: what it did, who led, how writes fared, and what followed the heal."""
-    record, fault, window = run.record, narrator.fault, narrator.window
+    record = run.record
+    fault = narrator.fault
+    window = narrator.window
     useful_operations = useful_operations if record.has_load else ()
     members = (
         *record.members.get(record.system_under_load, ()),
@@ -333,10 +335,8 @@ def _was_removed(record: RunRecord, member: str, since_ns: int) -> bool:
 def _describe_final_leaders(run: RecordedRun, end_ns: int) -> Iterator[str]:
     """Yields a sentence for each system with a leader at the end, which names the leader or its rivals."""
     for system, members in run.record.members.items():
-        all_periods, title = (
-            find_leadership_periods(run.events, members),
-            get_leader_title(run.record, system),
-        )
+        all_periods = find_leadership_periods(run.events, members)
+        title = get_leader_title(run.record, system)
         leader = find_leader_at(all_periods, end_ns)
         if leader is None or _was_removed(run.record, leader.leader, leader.start_ns):
             continue

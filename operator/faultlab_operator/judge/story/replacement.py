@@ -59,7 +59,8 @@ def describe_succession(
         time_ns = max(gone.values())
         yield Sentence(time_ns, f"By {format_history_time(time_ns)}, {_format_pods_were(list(gone))} gone.")
     if ready := {pod: to_history_ns(record, pod.ready_at) for pod in replacement.successors if pod.ready_at}:
-        time_ns, role = max(ready.values()), pluralize(len(ready), "a successor", "successors")
+        time_ns = max(ready.values())
+        role = pluralize(len(ready), "a successor", "successors")
         yield Sentence(
             time_ns, f"By {format_history_time(time_ns)}, {_format_pods_were(list(ready))} Ready as {role}."
         )

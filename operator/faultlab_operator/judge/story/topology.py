@@ -38,7 +38,8 @@ def describe_partition(
     reachability: Reachability, lasted: str, workloads: Mapping[str, str] = _NO_WORKLOADS
 ) -> str:
     """Describes a partition in a past-tense clause. `lasted` is its duration, as in `for 5.0 s`."""
-    groups, format_pods = reachability.find_groups(), partial(describe_pods, workloads=workloads)
+    groups = reachability.find_groups()
+    format_pods = partial(describe_pods, workloads=workloads)
     if groups is not None and len(groups) == 2:
         small, large = sorted(groups, key=len)
         verb = pluralize(len(small), "was", "were")

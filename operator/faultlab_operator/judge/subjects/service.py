@@ -43,7 +43,8 @@ class ServiceSubject:
         del sections  # A service's story is about its requests alone.
         measured = self._measured
         narrator = ServiceNarrator(measured.record, self.steady_state, measured.run.events)
-        steady, has_faults = self.steady_state, self.steady_state.timeline.is_disturbed
+        steady = self.steady_state
+        has_faults = self.steady_state.timeline.is_disturbed
         connections = steady.new_connections.build_figures(steady.timeline, has_faults=has_faults)
         service = replace(narrator.build_record(), connections=connections)
         tables = (*narrator.build_tables(), *build_connection_tables(connections, has_faults=has_faults))

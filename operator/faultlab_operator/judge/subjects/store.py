@@ -51,7 +51,8 @@ class StoreSubject:
     """The `Subject` of a run whose load reads and writes a store."""
 
     def __init__(self, measured: Measurements) -> None:
-        self._measured, self._record = measured, measured.record
+        self._measured = measured
+        self._record = measured.record
         self._operations = measured.run.operations
         has_leaders = bool(measured.elections.events)
         inputs = MeasureInputs(
@@ -67,7 +68,8 @@ class StoreSubject:
 
     def find_load_doubts(self) -> list[Reason]:
         """Returns the reasons if the load was too slow, too light, or absent from one side of a cut."""
-        measured, record = self._measured, self._record
+        measured = self._measured
+        record = self._record
         faults = self._clip_faults_to_load()
         baseline = find_steady_window(
             faults, self._operations, measured.load_changes, find_first_system_change_ns(record)
@@ -87,7 +89,8 @@ class StoreSubject:
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         """Returns the run's story, the store's figures, notes on the load, and the share that was served."""
-        measured, record = self._measured, self._record
+        measured = self._measured
+        record = self._record
         # A system with several leaders reports their failovers itself.
         failover_ms = self.durations["failover"].ms if measured.own_failover is None else None
         notes = build_calibration_notes(
@@ -141,7 +144,8 @@ class StoreSubject:
         windows_by_kind: dict[str, list[Window]] = {}
         reasons: list[Reason] = []
         for fault in faults:
-            window, minimum = fault.window, needed
+            window = fault.window
+            minimum = needed
             if any(recorded.replacement for recorded in record.faults if recorded.name == fault.name):
                 window = Window(window.start_ns, max(window.end_ns, window.start_ns + REPLACEMENT_NS))
             if fault.name in drawn_kinds:
@@ -159,7 +163,8 @@ class StoreSubject:
 
     def _find_sides_without_clients(self, faults: Sequence[FaultWindow], baseline: Window) -> list[Reason]:
         """Checks that clients were active on each side during each fault, the heal and the settling."""
-        record, changes = self._record, self._measured.load_changes
+        record = self._record
+        changes = self._measured.load_changes
         follow_leaders = self._do_clients_follow_leaders(baseline)
         watched = [
             CoverageWindow(
@@ -199,7 +204,8 @@ def _build_extension_notes(record: RunRecord) -> list[str]:
     notes: list[str] = []
     for index, entry in enumerate(record.scenario_spec.timeline):
         fault = next((fault for fault in record.faults if fault.name.endswith(f"-fault-{index + 1}")), None)
-        written, actual = entry.fault.spec.duration, None if fault is None else fault.spec.get("duration")
+        written = entry.fault.spec.duration
+        actual = None if fault is None else fault.spec.get("duration")
         if entry.extend_up_to and written and actual and Duration(actual).ms > Duration(written).ms:
             subject = "The fault" if len(record.faults) == 1 else f"Fault {index + 1}"
             notes.append(f"{subject} was extended from {written} to {actual}, to cover enough operations.")
@@ -208,10 +214,8 @@ def _build_extension_notes(record: RunRecord) -> list[str]:
 
 def _build_lowered_minimum_notes(record: RunRecord) -> list[str]:
     """Returns a note if the scenario is content with fewer operations than the system's default."""
-    minimum, default = (
-        record.scenario_spec.minimum_operations_per_fault,
-        record.load_profile.min_operations_per_fault,
-    )
+    minimum = record.scenario_spec.minimum_operations_per_fault
+    default = record.load_profile.min_operations_per_fault
     if minimum is None or minimum >= default:
         return []
     return [f"The scenario lowered the minimum number of operations per fault from {default} to {minimum}."]

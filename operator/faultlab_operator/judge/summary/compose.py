@@ -37,7 +37,8 @@ def compose_summary(
 
     `checks` must still have the onsets of their damage.
     """
-    record, spec = run.record, run.record.scenario_spec
+    record = run.record
+    spec = run.record.scenario_spec
     # What an invalid run finds wrong, other than what it was to show, may be the machine's doing.
     damaged = [
         check for check in checks if check.damage and (verdict == "Fail" or is_demonstrated_anomaly(check))

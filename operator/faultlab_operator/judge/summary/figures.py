@@ -81,8 +81,10 @@ def _measure_operations(
 ) -> Iterator[Figure]:
     """Yields the figures on how many operations were served during the faults, and how fast."""
     when = {0: "", 1: " during the fault"}.get(len(faults), " during faults")
-    served, refused = 0, 0
-    reads_ns, writes_ns = array("q"), array("q")
+    served = 0
+    refused = 0
+    reads_ns = array("q")
+    writes_ns = array("q")
     for operation in _select_during_faults(run, faults):
         if operation.outcome != "ok" and not is_unequal_cas(operation):
             refused += 1

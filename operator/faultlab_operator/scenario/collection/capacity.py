@@ -19,7 +19,8 @@ def compute_max_operations(settings: Settings) -> int:
 
 def find_capacity_errors(spec: ScenarioSpec, settings: Settings) -> list[str]:
     """Returns an error if the run's history would be too long. Empty if it fits, or its rate is unknown."""
-    operations, limit = _estimate_operations(spec), compute_max_operations(settings)
+    operations = _estimate_operations(spec)
+    limit = compute_max_operations(settings)
     if operations <= limit:
         return []
     size_gib = operations * BYTES_PER_OPERATION / _GIB
@@ -49,7 +50,8 @@ def _estimate_operations(spec: ScenarioSpec) -> int:
     load = spec.load
     if load is None or load.arrival.operations_per_second is None:
         return 0
-    rate, warm_up_s = load.arrival.operations_per_second, spec.warm_up.duration.seconds
+    rate = load.arrival.operations_per_second
+    warm_up_s = spec.warm_up.duration.seconds
     seconds = min(get_timeline_ms(spec) / 1000 + spec.settle.seconds, spec.timeout.seconds)
     if load.stop is not None and load.stop.after is not None:
         seconds = min(seconds, load.stop.after.seconds)
@@ -72,5 +74,6 @@ def _weighted_seconds(shape: Shape | None, seconds: float) -> float:
     weighted = 0.0
     for step in shape.steps or ():
         length = seconds if step.duration is None else min(seconds, step.duration.seconds)
-        weighted, seconds = weighted + step.times * length, seconds - length
+        weighted = weighted + step.times * length
+        seconds = seconds - length
     return weighted + seconds

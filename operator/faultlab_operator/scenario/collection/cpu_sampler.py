@@ -59,11 +59,13 @@ class MachineMeter:
 
         The first call only sets the baseline. `time_ns` is the wall time.
         """
-        earlier, self._counters = self._counters, dict(by_node)
+        earlier = self._counters
+        self._counters = dict(by_node)
         if self._latest is None:
             self._keep(CpuReading(time_ns, 0.0, 0.0, 0.0))
             return
-        now, before = next(iter(by_node.values())), next(iter(earlier.values()))
+        now = next(iter(by_node.values()))
+        before = next(iter(earlier.values()))
         length_s = (time_ns - self._latest.time_ns) / NS_PER_S
         own_s = sum(_sum_own_cpu_s(earlier[node], by_node[node]) for node in by_node if node in earlier)
         stolen_s = now.stolen_s - before.stolen_s
@@ -149,7 +151,8 @@ def is_sibling(pod: Mapping[str, Any], scenario: str) -> bool:
 
     Jobs do not, nor do the lab's own pods and those of other scenarios.
     """
-    labels, owners = pod["metadata"].get("labels") or {}, pod["metadata"].get("ownerReferences") or ()
+    labels = pod["metadata"].get("labels") or {}
+    owners = pod["metadata"].get("ownerReferences") or ()
     is_other = is_ours("Pod", labels) or labels.get(SCENARIO, scenario) != scenario
     return not (is_other or pod["spec"].get("hostNetwork") or any(owner["kind"] == "Job" for owner in owners))
 
@@ -168,7 +171,8 @@ class CpuSampler:
         list_siblings: Callable[[], Awaitable[Sequence[Mapping[str, Any]]]],
     ) -> None:
         self._agents = agents
-        self._pods, self._list_siblings = pods, list_siblings
+        self._pods = pods
+        self._list_siblings = list_siblings
         self._meters: defaultdict[str, MachineMeter] = defaultdict(MachineMeter)
         self._task: asyncio.Task[None] | None = None
 

@@ -41,9 +41,11 @@ class EndpointsLog:
         ready, draining = _read_endpoints(slices)
         last = self._changes[-1] if self._changes else None
         if last is None or (last.ready, last.draining, self._ready) != (len(ready), len(draining), ready):
-            left, joined = tuple(sorted(self._ready - ready)), tuple(sorted(ready - self._ready))
+            left = tuple(sorted(self._ready - ready))
+            joined = tuple(sorted(ready - self._ready))
             self._changes.append(EndpointsChange(time_ns, len(ready), len(draining), left, joined))
-        self._ready, self._read_ns = ready, time_ns
+        self._ready = ready
+        self._read_ns = time_ns
 
     def to_record(self) -> EndpointsRecord:
         """Returns the changes so far, and marks the endpoints as unknown after the last reading."""
@@ -57,7 +59,8 @@ def _read_endpoints(slices: Iterable[Mapping[str, Any]]) -> tuple[set[str], set[
     Endpoints are identified by their pods' names, because a pod is in a slice for each address family, and
     can be in two while it is moved between them.
     """
-    ready, draining = set[str](), set[str]()
+    ready = set[str]()
+    draining = set[str]()
     for endpoint_slice in slices:
         for endpoint in endpoint_slice.get("endpoints") or ():
             name = (endpoint.get("targetRef") or {}).get("name") or ",".join(endpoint.get("addresses") or ())
@@ -76,7 +79,8 @@ class EndpointsSampler:
     """Reads in the background from `start` until `close`."""
 
     def __init__(self, kube: KubeClient, namespace: str) -> None:
-        self._kube, self._namespace = kube, namespace
+        self._kube = kube
+        self._namespace = namespace
         self._log: EndpointsLog | None = None
         self._task: asyncio.Task[None] | None = None
 

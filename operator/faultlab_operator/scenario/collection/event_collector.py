@@ -92,10 +92,12 @@ class EventCollector:
         if not running or topology.selects is None:
             self.systems[key] = obj
             return
-        pods, now = topology.members(obj), format_time(self._services.clock.now())
+        pods = topology.members(obj)
+        now = format_time(self._services.clock.now())
         if pods or key not in self.systems:  # A system that has lost all its pods is judged by its last ones.
             self.systems[key] = obj
-        before, self._pods[key] = self._pods.get(key, pods), pods
+        before = self._pods.get(key, pods)
+        self._pods[key] = pods
         self.active_members.setdefault(key, set()).update(pods)
         self.workloads.update((name, workload.name) for name, workload in topology.workloads(obj).items())
         for name in sorted({*before} ^ {*pods}):
@@ -109,7 +111,8 @@ class EventCollector:
 
         Does nothing before the load has started.
         """
-        now, system = self._services.clock.now(), get_loaded_system(scenario)
+        now = self._services.clock.now()
+        system = get_loaded_system(scenario)
         if system is None or now < self._next_sample or self._recorder.load_start_ns is None:
             return
         interval = timedelta(seconds=scenario.spec.timeout.seconds / _MAX_SAMPLES)

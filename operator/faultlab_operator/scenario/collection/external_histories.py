@@ -78,7 +78,8 @@ class HistoryWriters:
         """
         if not self._live_pods:
             raise MemberUnreachable("no pod with a history is left")
-        hub, bytes_per_pod = self._services.loads, max_bytes // max(1, len(self._live_pods))
+        hub = self._services.loads
+        bytes_per_pod = max_bytes // max(1, len(self._live_pods))
         paths = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._live_pods}
         try:
             for pod, pod_path in paths.items():
@@ -106,7 +107,8 @@ class HistoryWriters:
         cache = self._services.cache
         for dashboard in list_dashboards(cache):
             system = dashboard.system
-            histories, manifest = SYSTEMS[system.kind].clients.histories, cache.get(*system)
+            histories = SYSTEMS[system.kind].clients.histories
+            manifest = cache.get(*system)
             if system.namespace != self._namespace or histories is None or manifest is None:
                 continue
             if self._live_pods[0] in histories(manifest):

@@ -47,7 +47,8 @@ def _prepare_file(name: str, body: bytes, masker: RunMasker) -> bytes:
 
     Raises ValueError or csv.Error if it is malformed, and so cannot be masked.
     """
-    text, mask = body.decode(errors="replace"), masker.mask_message
+    text = body.decode(errors="replace")
+    mask = masker.mask_message
     if name.endswith(".html"):
         return make_standalone(mask_page(text, mask, masker.is_secret).encode())
     if name.endswith(".csv"):

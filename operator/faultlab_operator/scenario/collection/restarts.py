@@ -45,7 +45,8 @@ class RestartLog:
                     if self._since_ns is None:
                         self._excused.add(container_id)
                     elif container_id not in self._ended and len(self._ended) < MAX_RESTARTS:
-                        code, reason = terminated.get("exitCode"), terminated.get("reason") or ""
+                        code = terminated.get("exitCode")
+                        reason = terminated.get("reason") or ""
                         is_probed = bool(get_container_spec(pod, name).get("livenessProbe"))
                         self._ended[container_id] = Restart(time_ns, pod_name, name, code, reason, is_probed)
         if self._since_ns is None:
@@ -65,7 +66,8 @@ class RestartLog:
 
         Remembers the running instance, and yields its predecessor with an empty status once the id changes.
         """
-        status, key = get_container_status(pod, name), (pod["metadata"].get("uid", ""), name)
+        status = get_container_status(pod, name)
+        key = (pod["metadata"].get("uid", ""), name)
         for field in ("lastState", "state"):
             ended = (status.get(field) or {}).get("terminated") or {}
             if ended.get("containerID"):

@@ -108,7 +108,8 @@ class RunTraffic:
         traces = self._sampler.traces
         if not (traces.by_uid or traces.problems):
             return ()
-        analysis, entries = self._analyze(faults), self._map_faults_to_entries()
+        analysis = self._analyze(faults)
+        entries = self._map_faults_to_entries()
         return tuple(
             analysis.analyze_fault(fault, entries.get(fault.name)) for fault in faults if fault.onset
         )

@@ -28,11 +28,13 @@ class HistoryTransfer:
         An unfinished attempt goes on, and a finished one raises what it raised.
         """
         if self._task is None:
-            self._task, self._started = asyncio.create_task(attempt()), time.monotonic()
+            self._task = asyncio.create_task(attempt())
+            self._started = time.monotonic()
         task = self._task
         await asyncio.wait([task], timeout=WAIT_S)
         if task.done():
-            self._task, self.seconds = None, 0.0
+            self._task = None
+            self.seconds = 0.0
             task.result()
         self.seconds = time.monotonic() - self._started
 

@@ -145,7 +145,8 @@ class UsageSampler:
                     metadata["name"], name, workload, now_ns, now_ns, pod_uid=metadata["uid"]
                 )
                 container = containers.setdefault(container_id, new)
-                container.state, container.last_seen_ns = "running", now_ns
+                container.state = "running"
+                container.last_seen_ns = now_ns
                 ids_by_node[pod["spec"]["nodeName"]].append(container_id)
         return ids_by_node
 

@@ -126,7 +126,8 @@ class DiagnosticsCollector:
 
     async def collect_responses(self, masker: RunMasker) -> None:
         """Fetches the error responses of a finished load, if that is permitted. `finish` stores them."""
-        withheld, name = await self.check_responses(), get_load_name(self._scenario)
+        withheld = await self.check_responses()
+        name = get_load_name(self._scenario)
         self._responses = withheld or await fetch_samples(self._services, self._namespace, name, masker)
 
     async def finish(self, secrets: ManifestSecrets, *, read_rest: bool = True) -> None:
@@ -210,7 +211,8 @@ class DiagnosticsCollector:
         """Remembers a new load pod that is not terminating, so that its secrets are looked up again."""
         is_new = self._load_pod is None or self._load_pod["metadata"]["uid"] != manifest["metadata"]["uid"]
         if is_new and not is_terminating(manifest):
-            self._load_pod, self._load_secrets = manifest, None
+            self._load_pod = manifest
+            self._load_secrets = None
             self._changed.set()
 
     def _start_readers(self, pod: TrackedPod) -> None:
@@ -312,7 +314,8 @@ class DiagnosticsCollector:
 
 def _build_log(reader: LogReader, mask: Callable[[str], str]) -> ContainerLog:
     """Returns what the reader has read so far, with `mask` applied to each line."""
-    pod, lines = reader.pod, mask_lines(reader.raw, mask)
+    pod = reader.pod
+    lines = mask_lines(reader.raw, mask)
     is_cut = reader.raw.cut_after or not reader.is_complete
     workload = find_workload(pod.manifest).name
     return ContainerLog(pod.name, reader.container, reader.instance, lines, is_cut, workload, pod.uid)

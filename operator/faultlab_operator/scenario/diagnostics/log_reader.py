@@ -154,8 +154,10 @@ class LogReader:
         Stops early if consent is withdrawn or the log exceeds its rate limit.
         """
         successors = self._count_successors()
-        self._is_resuming, self._has_seen_last_line = True, not self._last_line
-        allowance, checked_at = float(MAX_BURST_BYTES), time.monotonic()
+        self._is_resuming = True
+        self._has_seen_last_line = not self._last_line
+        allowance = float(MAX_BURST_BYTES)
+        checked_at = time.monotonic()
         partial = b""
         query = self._build_query(follow=follow)
         async with self._context.kube.open_log(self.pod.namespace, self.pod.name, query) as chunks:
@@ -203,11 +205,13 @@ class LogReader:
             lines = self._skip_known(lines)
         if not lines:
             return
-        self.problem, self.is_complete = None, False
+        self.problem = None
+        self.is_complete = False
         self._context.buffer.append(self.raw, lines)
         last_line = lines[lines.rfind(b"\n", 0, -1) + 1 : -1]
         if (time_ns := parse_timestamp(last_line)) is not None:
-            self._last_line, self._last_ns = last_line[:MAX_LINE_BYTES], time_ns
+            self._last_line = last_line[:MAX_LINE_BYTES]
+            self._last_ns = time_ns
 
     def _skip_known(self, lines: bytes) -> bytes:
         """Drops the lines that were read before or predate the run. Marks a cut if there is no overlap."""

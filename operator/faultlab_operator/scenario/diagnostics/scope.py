@@ -71,7 +71,8 @@ class DiagnosticsScope:
 
     def may_serve_load(self, pod: Object) -> bool:
         """Returns whether the system under load or one of the Scenario's Services selects the pod."""
-        labels, target = _get_labels(pod), get_loaded_system(self._scenario)
+        labels = _get_labels(pod)
+        target = get_loaded_system(self._scenario)
         if any(selector.items() <= labels.items() for selector in self._service_selectors.values()):
             return True
         return target is not None and (self._get_system(pod) == target or self._selects(target, pod))
@@ -89,7 +90,8 @@ class DiagnosticsScope:
 
         Raises Unavailable.
         """
-        scenario, child = self._scenario.metadata, pod
+        scenario = self._scenario.metadata
+        child = pod
         assert scenario.creation_timestamp is not None
         for _ in range(MAX_OWNER_DEPTH):
             # An older object was adopted, not created.

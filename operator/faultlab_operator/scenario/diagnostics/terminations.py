@@ -32,7 +32,8 @@ class _Deletion(NamedTuple):
 
 def find_ended_instances(status: Object, since_ns: int) -> Iterator[tuple[int, Object]]:
     """Yields the restart count and `terminated` state of a container's instances that ended since then."""
-    state, restarts = status.get("state") or {}, status.get("restartCount", 0)
+    state = status.get("state") or {}
+    restarts = status.get("restartCount", 0)
     # The count grows only when the next instance starts.
     previous = restarts if "waiting" in state else max(0, restarts - 1)
     for instance, candidate in ((previous, status.get("lastState") or {}), (restarts, state)):
@@ -108,7 +109,9 @@ class TerminationLog:
 
         Ignores init containers that succeeded.
         """
-        metadata, spec, exit_code = pod["metadata"], get_container_spec(pod, container), ended.get("exitCode")
+        metadata = pod["metadata"]
+        spec = get_container_spec(pod, container)
+        exit_code = ended.get("exitCode")
         key = (metadata["uid"], container, instance)
         is_finished_init = not spec and exit_code == 0
         if key in self._entries or is_finished_init or len(self._entries) >= MAX_TERMINATIONS:

@@ -85,11 +85,15 @@ def _draw(
     replaces each that is in `left_out`.
     """
     rng = random.Random(seed if nemesis.seed is None else nemesis.seed)
-    bounds, total_ms, deck = sorted(nemesis.interval_ms), 0, list[str]()
+    bounds = sorted(nemesis.interval_ms)
+    total_ms = 0
+    deck = list[str]()
     others = itertools.cycle([name for name in nemesis.faults if name not in left_out])
     while total_ms < nemesis.duration.ms:
         deck = deck or rng.sample(nemesis.faults, len(nemesis.faults))
-        name, rest_ms, duration_ms = deck.pop(), rng.randint(*bounds), rng.randint(*bounds)
+        name = deck.pop()
+        rest_ms = rng.randint(*bounds)
+        duration_ms = rng.randint(*bounds)
         fault_seed = rng.randrange(2**32)
         faults = _expand_shape(drawable[name], rest_ms, duration_ms, fault_seed)
         total_ms += _compute_total_ms(faults)
@@ -108,14 +112,16 @@ def _draw(
 def _expand_shape(shape: Shape, rest_ms: int, duration_ms: int, seed: int) -> list[DrawnFault]:
     """Returns a fault for each step of the shape."""
     faults: list[DrawnFault] = []
-    previous, previous_at_s = None, 0.0
+    previous = None
+    previous_at_s = 0.0
     for index, step in enumerate(outline_steps(shape, duration_ms)):
         wait_ms = rest_ms if previous is None else round(1000 * (step.at_s - previous_at_s))
         fault = DrawnFault(
             step.kind, shape.name, wait_ms, round(1000 * step.duration_s), seed, index, previous
         )
         faults.append(fault)
-        previous, previous_at_s = fault, step.at_s
+        previous = fault
+        previous_at_s = step.at_s
     return faults
 
 
@@ -179,7 +185,8 @@ def get_scripted_ms(spec: ScenarioSpec) -> float:
     """Returns the time from the start of the Fault phase to the last change or planned end of a fault."""
     ends = [change.at.ms for change in spec.changes]
     for entry in spec.timeline:
-        duration, repeat = entry.fault.spec.duration, entry.fault.spec.repeat
+        duration = entry.fault.spec.duration
+        repeat = entry.fault.spec.repeat
         once_ms = 0.0 if duration is None else duration.ms
         more_ms = 0.0 if repeat is None else (repeat.times - 1) * (repeat.gap.ms + once_ms)
         ends.append(entry.at.ms + once_ms + more_ms)

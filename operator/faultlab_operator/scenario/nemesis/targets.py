@@ -18,7 +18,8 @@ SAME_MEMBERS_SHARE: Final = 0.5
 
 def count_minority(system: Object) -> int:
     """Returns how many members may fail at once: a minority of the system's smallest group or voters."""
-    kind, spec = SYSTEMS[system["kind"]], system.get("spec") or {}
+    kind = SYSTEMS[system["kind"]]
+    spec = system.get("spec") or {}
     members = kind.topology.members(system)
     group_size = kind.topology.smallest_group(spec) or len(kind.topology.voters(members, spec) or members)
     return max(0, (group_size - 1) // 2)
@@ -26,8 +27,10 @@ def count_minority(system: Object) -> int:
 
 def find_target_errors(nemesis: Nemesis, system: Object) -> list[str]:
     """Returns the reasons why the nemesis cannot act on the system, whose members may not be known yet."""
-    kind, name = SYSTEMS[system["kind"]], f"{system['kind']} {system['metadata']['name']}"
-    drawable, members = list_nemesis_faults(), kind.topology.members(system)
+    kind = SYSTEMS[system["kind"]]
+    name = f"{system['kind']} {system['metadata']['name']}"
+    drawable = list_nemesis_faults()
+    members = kind.topology.members(system)
     shapes = [drawable[fault] for fault in dict.fromkeys(nemesis.faults)]
     errors = [
         f"nemesis: {shape.name} corrupts stored data, and {name} is not known to checksum all of it: leave "
@@ -89,7 +92,8 @@ def _list_possible_targets(nemesis: Nemesis, system: Object) -> list[TargetName]
 
 def _draw_members(nemesis: Nemesis, drawn: DrawnFault, system: Object, rng: random.Random) -> list[str]:
     """Draws the members that the fault hits. `rng` is new, and has the fault's seed."""
-    shape, members = list_nemesis_faults()[drawn.name], SYSTEMS[system["kind"]].topology.members(system)
+    shape = list_nemesis_faults()[drawn.name]
+    members = SYSTEMS[system["kind"]].topology.members(system)
     if (first := drawn.follows) is not None:
         first_members = _draw_members(nemesis, first, system, random.Random(first.seed))
         if first.spares_a_member:

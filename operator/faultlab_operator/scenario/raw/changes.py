@@ -29,7 +29,8 @@ def find_change_errors(scenario: Scenario) -> list[str]:
     errors: list[str] = []
     for index, change in enumerate(scenario.spec.changes):
         if change.system is not None and change.is_for_workload:
-            kind, name = change.system.kind, change.system.name
+            kind = change.system.kind
+            name = change.system.name
             problems = _check_change(kind, specs.get((kind, name), {}), change.spec.wire())
             errors += [f"changes[{index}]: {problem}" for problem in problems]
     return errors

@@ -135,7 +135,8 @@ def describe_pending_rollout(obj: Mapping[str, Any]) -> str:
     kind = obj["kind"]
     if kind not in WORKLOAD_KINDS:
         return ""
-    status, replicas = obj.get("status") or {}, obj["spec"].get("replicas", 1)
+    status = obj.get("status") or {}
+    replicas = obj["spec"].get("replicas", 1)
     if status.get("observedGeneration", 0) < obj["metadata"].get("generation", 1):
         return "it has not been checked yet"
     updated = status.get("updatedReplicas") or 0

@@ -38,7 +38,8 @@ class RecoveryMonitor:
         self._healed_ns = self._healed_ns or status.monotonic_ns
         since = self._last_symptom = self._last_symptom or status
         healthy_s = (status.monotonic_ns - since.monotonic_ns) / NS_PER_S
-        served, failed = status.ok - since.ok, _count_errors(status) - _count_errors(since)
+        served = status.ok - since.ok
+        failed = _count_errors(status) - _count_errors(since)
 
         usual_failures = (served + MIN_REQUESTS) * _count_errors(baseline) / max(baseline.ok, 1)
         slow_ms = 2 * (baseline.pace.p50_ms or 0.0) + MIN_SLOWDOWN_MS

@@ -22,7 +22,8 @@ MAX_EXTENSION_S: Final = 30.0
 
 def measure_starved_start_s(machines: Iterable[MachineCpu], faults: Iterable[FaultRecord]) -> float:
     """Returns for how long a killed pod has been CPU-bound and waiting since the last heal."""
-    killed, healed_ns = set[str](), 0
+    killed = set[str]()
+    healed_ns = 0
     for fault in faults:
         if fault.healed_at:
             healed_ns = max(healed_ns, parse_wall_ns(fault.healed_at))

@@ -31,10 +31,8 @@ def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterat
 
     `of_requests` is true for a service's load, as in `RunRecord`.
     """
-    expect, has_faults = (
-        [expectation.to_entry() for expectation in spec.expectations],
-        bool(spec.timeline or spec.nemesis),
-    )
+    expect = [expectation.to_entry() for expectation in spec.expectations]
+    has_faults = bool(spec.timeline or spec.nemesis)
     if spec.abort_when is not None and spec.load is None:
         yield "abortWhen watches a load, and this scenario has none: leave it out"
     if spec.load is not None and spec.load.reconnect_every is not None and not of_requests:

@@ -88,7 +88,8 @@ def check_honest_members_agree(events: Sequence[RunEvent]) -> CheckOutcome:
 
 def build_report_section(run: SystemRun) -> ReportSection:
     """Returns the report's section: what happened and why, with tables of the values and signed messages."""
-    factions, liars = _find_factions(run.events), _find_liars(run.events)
+    factions = _find_factions(run.events)
+    liars = _find_liars(run.events)
     if not factions:
         waited = run.settings.get("waitForLie") and not liars
         why = ": with waitForLie the group takes proposals only once a member lies" if waited else ""
@@ -185,11 +186,9 @@ def _explain_fork(
 
 def _build_decisions_table(events: Sequence[RunEvent]) -> TableRecord:
     """Returns a table of what each member accepted and decided, and on whose votes."""
-    liars, accepted, decided = (
-        _find_liars(events),
-        _group_by_member(events, Acceptance),
-        _group_by_member(events, Decision),
-    )
+    liars = _find_liars(events)
+    accepted = _group_by_member(events, Acceptance)
+    decided = _group_by_member(events, Decision)
     rows = []
     for member in sorted({*liars, *accepted, *decided}):
         values = [

@@ -69,7 +69,8 @@ def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
     """
     last_order_ns = max((order.start for order in _find_accepted_orders(run)), default=0)
     for number, consumer in enumerate(_find_consumers(run), 1):
-        name, got = f"Projector {number}", len(consumer.expected - consumer.missed)
+        name = f"Projector {number}"
+        got = len(consumer.expected - consumer.missed)
         if consumer.first.start > last_order_ns:
             yield Cue(consumer.first.start, f"{name} is new, and starts with an empty table.")
         yield Cue(

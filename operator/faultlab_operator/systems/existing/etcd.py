@@ -128,7 +128,8 @@ def parse_status(at: str, reply: dict[str, Any]) -> ServerStatus:
     `at` names the server in messages. Raises Unsuitable if the response is not etcd's.
     """
     try:
-        member_id, leader = reply["header"]["member_id"], reply.get("leader", "0")
+        member_id = reply["header"]["member_id"]
+        leader = reply.get("leader", "0")
         leads = member_id == leader
         follower_role = "learner" if reply.get("isLearner") else "follower"
         return ServerStatus(

@@ -26,7 +26,8 @@ class _Failover(NamedTuple):
     @property
     def outcome(self) -> str:
         """A sentence that says who took over as primary and how soon, or that nobody did."""
-        old, shard = self.old.subject, self.shard
+        old = self.old.subject
+        shard = self.shard
         if self.new is None:
             return f"Nobody took over from {old} as primary of {shard}."
         after = format_duration(_get_time_ns(self.new) - self.start_ns)

@@ -34,7 +34,9 @@ class ClientReader(PodReader):
 
     def __init__(self, spec: ExistingSystemSpec, system: Key, services: Services) -> None:
         super().__init__(spec)
-        self._leader, self._system, self._services = spec.leader, system, services
+        self._leader = spec.leader
+        self._system = system
+        self._services = services
         self._last_ready_start: dict[str, str] = {}
         """The start time of each member's last container that was ready."""
 
@@ -43,7 +45,8 @@ class ClientReader(PodReader):
         known. The member is not ready while a running load reports no leader.
         """
         status = await super().fetch_status(name, _address)
-        leader, ready = self._leader, status.ready
+        leader = self._leader
+        ready = status.ready
         started_at = self.pods[name].started_at
         if ready:
             self._last_ready_start[name] = started_at
@@ -69,7 +72,8 @@ class ClientReader(PodReader):
 
         A load that has ended counts only until its Scenario is Done.
         """
-        cache, (kind, namespace, name) = self._services.cache, self._system
+        cache = self._services.cache
+        (kind, namespace, name) = self._system
         for load in cache.list("LoadTest", namespace):
             system = (load.get("spec") or {}).get("system") or {}
             status = self._services.loads.get_status(namespace, load["metadata"]["name"])

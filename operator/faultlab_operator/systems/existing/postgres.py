@@ -115,7 +115,8 @@ class PostgresClient:
         A replica that does not report its timeline is taken to follow the latest primary that has had a
         replica.
         """
-        leads, timeline = not row.in_recovery, row.timeline
+        leads = not row.in_recovery
+        timeline = row.timeline
         if leads and row.sends and timeline:
             self._followed_timelines[row.cluster] = max(
                 timeline, self._followed_timelines.get(row.cluster, 0)

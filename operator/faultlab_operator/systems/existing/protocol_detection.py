@@ -108,7 +108,8 @@ async def answers_as_tls(address: str, port: int) -> bool:
     """Returns whether the server completes a TLS handshake, or refuses it with a TLS alert."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     # No secrets are sent to this server, so its certificate is not verified.
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     try:
         async with asyncio.timeout(2 * PROBE_TIMEOUT_S):
             _, writer = await asyncio.open_connection(address, port, ssl=context)

@@ -104,7 +104,8 @@ class ExistingSystemReconciler(BaseReconciler[ExistingSystem]):
         )
         if system.spec.service is not None:
             await services.members.refresh(key)
-            problem, sticky = None, set[str]()
+            problem = None
+            sticky = set[str]()
             try:
                 sticky = await check_service(services.kube, key.namespace, system.spec.service, pods)
             except Unsuitable as error:
@@ -123,8 +124,10 @@ class ExistingSystemReconciler(BaseReconciler[ExistingSystem]):
         """Reads the login and CA, and returns the resource's state, which is new if they or the spec changed.
         With a new state, also caches the resource's pods, since no watch reports earlier pods again.
         """
-        metadata, cache = system.metadata, self._services.cache
-        login, ca = await read_login(self._services.kube, system), await read_ca(self._services.kube, system)
+        metadata = system.metadata
+        cache = self._services.cache
+        login = await read_login(self._services.kube, system)
+        ca = await read_ca(self._services.kube, system)
         state = self._states.get(key)
         identity = (metadata.uid, metadata.generation, login, ca)
         if state is not None and state.identity == identity:

@@ -193,11 +193,13 @@ def _list_planned_pods(stateful_set: StatefulSet) -> list[Pod]:
     """
     if is_terminating(stateful_set):
         return []
-    spec, template = stateful_set["spec"], stateful_set["spec"]["template"]
+    spec = stateful_set["spec"]
+    template = stateful_set["spec"]["template"]
     first = int((spec.get("ordinals") or {}).get("start") or 0)
     count = min(int(spec.get("replicas", 1)), MAX_MEMBERS + 1)
     names = (f"{stateful_set['metadata']['name']}-{first + index}" for index in range(count))
-    labels, pod = _get_labels(template), template.get("spec")
+    labels = _get_labels(template)
+    pod = template.get("spec")
     owners = [{"kind": "StatefulSet", "name": stateful_set["metadata"]["name"], "controller": True}]
     return [
         {"metadata": {"name": name, "labels": labels, "ownerReferences": owners}, "spec": pod}
@@ -209,14 +211,16 @@ def _check_pod_allowed(pod: Pod) -> None:
     """Raises Unsuitable for a pod on the host's network, of one of the lab's systems, or with too long a
     name.
     """
-    name, labels = pod["metadata"]["name"], _get_labels(pod)
+    name = pod["metadata"]["name"]
+    labels = _get_labels(pod)
     if (pod.get("spec") or {}).get("hostNetwork"):
         raise Unsuitable(
             "HostNetwork",
             f"pod {name} is on its node's own network, and a cut there would cut the node off: run it "
             "without hostNetwork, or write a selector that leaves it out",
         )
-    kind, system = labels.get(SYSTEM_KIND), labels.get(SYSTEM_NAME)
+    kind = labels.get(SYSTEM_KIND)
+    system = labels.get(SYSTEM_NAME)
     if kind and system:
         raise Unsuitable(
             "OwnSystem",

@@ -86,7 +86,8 @@ def _find_resurrections_in(operations: Sequence[Operation]) -> tuple[int, list[C
     written = {(op.key, op.value): op.end or 0 for op in done if op.f == "write"}
     unfinished = sorted((op for op in done if op.f == "delete"), key=lambda op: op.end or 0, reverse=True)
     latest: dict[str | None, Operation] = {}
-    checked, pairs = 0, []
+    checked = 0
+    pairs = []
     for read in sorted((op for op in done if op.f == "read"), key=lambda op: op.start):
         while unfinished and (unfinished[-1].end or 0) < read.start:
             delete = unfinished.pop()

@@ -41,7 +41,8 @@ def _find_overruled_in(operations: Sequence[Operation]) -> OverruledWrites:
     writes = [op for op in operations if op.is_write and op.outcome == "ok" and op.version is not None]
     unfinished = sorted(writes, key=lambda write: write.end or 0, reverse=True)
     highest: dict[str | None, int] = {}
-    dropped, last_effective_ns = [], 0
+    dropped = []
+    last_effective_ns = 0
     for write in sorted(writes, key=lambda write: write.start):
         while (unfinished[-1].end or 0) < write.start:
             done = unfinished.pop()

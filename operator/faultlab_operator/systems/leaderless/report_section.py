@@ -27,12 +27,11 @@ def build_report_section(run: SystemRun) -> ReportSection:
 
     Its headline is the first two sentences, led by those that explain damage.
     """
-    spec, tally = QuorumStoreSpec.model_validate(run.settings), compute_histograms(run)
-    overruled, concurrent, repairs = (
-        find_overruled_writes(run.operations),
-        count_sibling_reads(run),
-        _RepairTotals(run),
-    )
+    spec = QuorumStoreSpec.model_validate(run.settings)
+    tally = compute_histograms(run)
+    overruled = find_overruled_writes(run.operations)
+    concurrent = count_sibling_reads(run)
+    repairs = _RepairTotals(run)
     story = (
         *_explain_dropped_writes(overruled),
         *_explain_expired_tombstones(run, spec),

@@ -78,7 +78,8 @@ def _compute_histograms_in(run: SystemRun, operations: Sequence[Operation]) -> O
     for op in sorted(operations, key=lambda op: op.end or 0):
         if op.is_write and op.outcome == "ok":
             acknowledged[op.key].append(op.end or 0)
-    periods, tally = _split_into_periods(run), OperationHistograms(stale_reads=len(stale))
+    periods = _split_into_periods(run)
+    tally = OperationHistograms(stale_reads=len(stale))
     for op in operations:
         passed = bisect_right(periods, op.start, key=lambda period: period[0])
         period = periods[passed - 1][1] if passed else _BASELINE

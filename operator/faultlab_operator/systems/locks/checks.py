@@ -60,7 +60,8 @@ def check_mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
     ]
     if not overlap_starts:
         return CheckOutcome(checked)
-    first, offending = overlap_starts[0][1], [event for event, _ in overlap_starts]
+    first = overlap_starts[0][1]
+    offending = [event for event, _ in overlap_starts]
     lock = first.lock
     clause = f"{lock} had two holders at once"
     if len(overlap_starts) > 1:
@@ -110,10 +111,12 @@ def check_stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
     if not late:
         return CheckOutcome(0)
     accepted = [(event, write) for event, write in late if write.accepted]
-    lock, refused = late[0][1].lock, len(late) - len(accepted)
+    lock = late[0][1].lock
+    refused = len(late) - len(accepted)
     if not accepted:
         return CheckOutcome(len(late), figures=(make_refused_figure(lock, refused),))
-    first, evidence = accepted[0][1], index_evidence(events)
+    first = accepted[0][1]
+    evidence = index_evidence(events)
     message = (
         f"{lock} let an earlier holder write after a later one had acquired the lock, "
         f"{format_times(len(accepted))}; first: {first.writer} wrote after {first.latest} had acquired it"

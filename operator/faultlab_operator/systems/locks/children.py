@@ -62,7 +62,8 @@ def build_server_children(
     comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
     """Returns the objects of a comparison's Service, guard, servers and dashboard, but not of its clients."""
-    metadata, kind = comparison.metadata, comparison.kind_name
+    metadata = comparison.metadata
+    kind = comparison.kind_name
     selector = build_selector_labels(APP, "", metadata.name)
     del selector["app.kubernetes.io/component"]
     service = build_headless_service(
@@ -88,7 +89,8 @@ def build_client_children(
     for backend in comparison.spec.backends:
         for role, pod in get_locker_names(comparison.metadata.name, backend).items():
             labels = build_labels(comparison, role)
-            kind, metadata = comparison.kind_name, comparison.metadata
+            kind = comparison.kind_name
+            metadata = comparison.metadata
             config = _build_lockers_config(comparison, backend, role, pod)
             spec = _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard)
             spec["restartPolicy"] = "Always" if comparison.is_standing else "Never"
@@ -132,8 +134,11 @@ def _build_lockers_config(comparison: LockComparison, backend: Backend, role: st
 
 def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
     """Builds the guard's ConfigMap and StatefulSet, as a group with a single member."""
-    metadata, kind, labels = comparison.metadata, comparison.kind_name, build_labels(comparison, GUARD)
-    name, pod = f"{metadata.name}-{GUARD}", get_guard_name(metadata.name)
+    metadata = comparison.metadata
+    kind = comparison.kind_name
+    labels = build_labels(comparison, GUARD)
+    name = f"{metadata.name}-{GUARD}"
+    pod = get_guard_name(metadata.name)
     member = GroupMember(pod, get_host(comparison, pod), role=GUARD)
     selector = build_selector_labels(APP, GUARD, metadata.name)
     files = [("config", "/config", {"configMap": {"name": f"{name}-config"}})]
@@ -148,7 +153,8 @@ def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) ->
 
 def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
     """Builds the ConfigMap and StatefulSet of Locust's dashboard. It writes no history, so it may restart."""
-    metadata, labels = comparison.metadata, build_labels(comparison, DASHBOARD)
+    metadata = comparison.metadata
+    labels = build_labels(comparison, DASHBOARD)
     backends = {}
     for backend in comparison.spec.backends:
         for pod_name in get_locker_names(metadata.name, backend).values():
@@ -272,7 +278,8 @@ def _build_component(
     comparison: LockComparison, component: str, replicas: int, pod: Object, data_claim: Object | None = None
 ) -> Object:
     """Returns the StatefulSet of the guard, the dashboard or a backend's servers."""
-    metadata, labels = comparison.metadata, build_labels(comparison, component)
+    metadata = comparison.metadata
+    labels = build_labels(comparison, component)
     return build_stateful_set(
         build_child_metadata(f"{metadata.name}-{component}", comparison.kind_name, metadata, labels),
         service_name=metadata.name,

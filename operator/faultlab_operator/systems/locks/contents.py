@@ -64,7 +64,8 @@ def find_out_of_order_token(history: Sequence[Event]) -> str | None:
 
 def _find_last_read(history: Sequence[Event]) -> tuple[int, Contents] | None:
     """Returns the start time and the result of the last successful read of the data, if there is one."""
-    last_read, began_ns = None, dict[int | str, int]()
+    last_read = None
+    began_ns = dict[int | str, int]()
     for event in history:
         if event.f != CONTENTS:
             continue
@@ -99,7 +100,8 @@ def _describe_wrong_write(
     Returns None if there is none. `reply_index` is where a write's result says whether this register accepted
     it.
     """
-    latest_ns, latest_tenure = 0, ""
+    latest_ns = 0
+    latest_tenure = ""
     for tenure in register.ledger:
         write = writes.get(tenure)
         if write is None:
@@ -109,7 +111,8 @@ def _describe_wrong_write(
         if write.end is not None and write.outcome == "ok" and write.end < latest_ns:
             return f"has the write of {tenure} after that of {latest_tenure}, which was sent later"
         if write.start > latest_ns:
-            latest_ns, latest_tenure = write.start, tenure
+            latest_ns = write.start
+            latest_tenure = tenure
     return None
 
 

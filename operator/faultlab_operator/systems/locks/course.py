@@ -75,7 +75,8 @@ def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
 
 def _narrate_write(run: FinishedRun, tenure: Tenure, write: Operation, at_ns: int) -> Cue:
     """Returns a cue in which the tenure's client writes, and the storage accepts or refuses the write."""
-    guard, result = find_member(run, f"{GUARD}-0"), "accepts" if is_accepted(write) else "refuses"
+    guard = find_member(run, f"{GUARD}-0")
+    result = "accepts" if is_accepted(write) else "refuses"
     label = "write" if tenure.token is None else f"write, token {tenure.token}"
     messages = (
         Message(source=tenure.pod, target=guard, label=label),

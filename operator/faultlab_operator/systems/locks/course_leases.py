@@ -79,7 +79,8 @@ def _draw_timeline(run: FinishedRun, pause: HolderPause, at_ns: int) -> Timeline
         )
         return Lane(name=name, text=text, tone=tone, spans=tuple(spans))
 
-    tenure, other = pause.tenure, find_member(run, CLIENTS)
+    tenure = pause.tenure
+    other = find_member(run, CLIENTS)
     lease = (
         f"ran out after {to_offset_s(tenure.until_ns or 0):.1f} s" if pause.has_run_out(now_ns) else "valid"
     )

@@ -82,7 +82,9 @@ def describe_late_writes(
     for event, write in list(with_facts(events, LateWrite))[:MAX_PER_KIND]:
         if write.writer not in tenures or write.latest not in tenures or event.time_ns is None:
             continue
-        writer, write_evidence, accepted = tenures[write.writer], evidence.get(write), write.accepted
+        writer = tenures[write.writer]
+        write_evidence = evidence.get(write)
+        accepted = write.accepted
         successor = next(
             (tenure for tenure in tenures.values() if tenure.from_ns > writer.from_ns), tenures[write.latest]
         )

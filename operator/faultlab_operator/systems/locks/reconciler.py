@@ -160,7 +160,8 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
 
         Neither the clients nor Ready wait for the dashboard.
         """
-        name, hub = get_dashboard_pod_name(key.name), self._services.loads
+        name = get_dashboard_pod_name(key.name)
+        hub = self._services.loads
         pod = get_own_pod(self._services.cache, key.namespace, name, comparison.metadata.uid) or {}
         if address := (pod.get("status") or {}).get("podIP"):
             hub.follow(key.namespace, make_hub_name(name), address, notify=False)

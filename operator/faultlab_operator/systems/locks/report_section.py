@@ -105,9 +105,12 @@ def build_report_section(run: SystemRun) -> ReportSection:
     If the clients grew in steps, it also has a table of the steps.
     """
     settings = LockComparisonSpec.model_validate(run.settings)
-    rows, incidents = list[PartRecord](), list[Incident]()
-    expected_figures, general_figures = list[Figure](), list[Figure]()
-    common_span, evidence = find_common_window(run.operations, run.parts), index_evidence(run.events)
+    rows = list[PartRecord]()
+    incidents = list[Incident]()
+    expected_figures = list[Figure]()
+    general_figures = list[Figure]()
+    common_span = find_common_window(run.operations, run.parts)
+    evidence = index_evidence(run.events)
     for lock in run.parts:
         operations = [op for op in run.operations if op.key == lock]
         events = [event for event in run.events if get_event_lock(event) == lock]
@@ -182,7 +185,9 @@ def _pick_headline_incidents(incidents: Sequence[Incident]) -> list[Incident]:
 
 def measure_losses_noticed_late(run: SystemRun) -> Measurement:
     """Measures how many clients learned that they had lost the lock only after somebody else had got it."""
-    lost, late, onsets_ns = 0, dict[str, int](), list[int]()
+    lost = 0
+    late = dict[str, int]()
+    onsets_ns = list[int]()
     for lock in run.parts:
         operations = [op for op in run.operations if op.key == lock]
         tenures = extract_tenures(operations)
@@ -232,7 +237,8 @@ def _describe_expectation(
         and not occurred.get(expectation.get("anomaly", ""), True)
     }
     expectations = _list_expectations(expect, lock)
-    descriptions, reasons = [], []
+    descriptions = []
+    reasons = []
     for name in expectations:
         if entry := prevented.get(name):
             ad_hoc = bool(entry.get("adHoc"))
@@ -270,7 +276,8 @@ def _measure_lock(
 
 def _describe_outcome(result: LockResult, available_share: float) -> str:
     """Summarizes a lock in one line: its tenures, overlaps, late writes, availability and longest wait."""
-    accepted, refused = result.late_writes_accepted, result.late_writes_refused
+    accepted = result.late_writes_accepted
+    refused = result.late_writes_refused
     sentences = [
         format_count(result.holds, "acquisition"),
         f"{result.overlaps:,} while somebody else still held it" if result.overlaps else "",
@@ -290,7 +297,8 @@ def _describe_throughput(operations: Sequence[Operation], clients: int, during: 
     throughput = measure_throughput(select_client_operations(operations), clients, during)
     if throughput is None:
         return ""
-    p50, p99 = format_milliseconds(throughput.acquire_p50_ms), format_milliseconds(throughput.acquire_p99_ms)
+    p50 = format_milliseconds(throughput.acquire_p50_ms)
+    p99 = format_milliseconds(throughput.acquire_p99_ms)
     waits = f"a wait of {p50} (p50), {p99} (p99)"
     fairness = f", fairness {throughput.fairness:.2f}" if clients > 1 else ""
     return f"; {throughput.holds_per_second:.0f} acquisitions a second, {waits}{fairness}"

@@ -40,7 +40,8 @@ async def fetch_server_programs(
 async def _fetch_program(services: "Services", namespace: str, name: str, backend: Backend) -> str | None:
     """Returns the program and version of an etcd or Redis pod, or None if it does not answer in time."""
     pod = services.cache.get("Pod", namespace, name) or {}
-    address, port = (pod.get("status") or {}).get("podIP"), PORTS[backend.type]
+    address = (pod.get("status") or {}).get("podIP")
+    port = PORTS[backend.type]
     if not address:
         return None
     try:

@@ -65,7 +65,8 @@ def measure_steps(run: SystemRun, steps: Steps) -> list[StepResult]:
     for lock in run.parts:
         client_operations = select_client_operations([op for op in run.operations if op.key == lock])
         for clients in steps.clients:
-            window, throughput = find_step_window(client_operations, clients, every_ns), None
+            window = find_step_window(client_operations, clients, every_ns)
+            throughput = None
             if window is not None:
                 within = [op for op in client_operations if window[0] <= op.start <= window[1]]
                 throughput = measure_throughput(within, clients, trim_ramp_up(window, every_ns))

@@ -16,7 +16,8 @@ def awaits_next_holder(
     """Returns whether the pause is longer than the lease, and the guard has yet to see a successor of one of
     the paused clients.
     """
-    name, spec = manifest["metadata"]["name"], LockComparisonSpec.model_validate(manifest.get("spec") or {})
+    name = manifest["metadata"]["name"]
+    spec = LockComparisonSpec.model_validate(manifest.get("spec") or {})
     if pause_ms <= spec.lease.ms:
         return False
     guard = views.get(get_guard_name(name))

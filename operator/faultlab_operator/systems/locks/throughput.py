@@ -82,8 +82,10 @@ def measure_throughput(
 
     `operations` are those of the competing clients, ordered by their start.
     """
-    waits, first_request_ns = list[int](), dict[int | str, int]()
-    grants_by_client, wakes = Counter[str](), 0.0
+    waits = list[int]()
+    first_request_ns = dict[int | str, int]()
+    grants_by_client = Counter[str]()
+    wakes = 0.0
     for op in operations:
         if op.f == WAIT:
             wakes += _compute_overlap_share(op, during) * op.result

@@ -32,19 +32,20 @@ def build_report_section(run: SystemRun) -> ReportSection:
 
     If writes conflicted, it has a table by site and a table of all conflicting writes.
     """
-    conflicting, counters, concurrent = (
-        _resolve_run_conflicts(run),
-        compute_counter_totals(run.operations),
-        count_sibling_reads(run),
-    )
+    conflicting = _resolve_run_conflicts(run)
+    counters = compute_counter_totals(run.operations)
+    concurrent = count_sibling_reads(run)
     counts = [] if counters is None else [_describe_counters(counters)]
-    sides, delivery = list(describe_partition_writes(run)), list(_describe_delivery(run))
+    sides = list(describe_partition_writes(run))
+    delivery = list(_describe_delivery(run))
     figures = list(concurrent.figures)
     if counters is not None:
         label = "Counter at the end" if counters.keys == 1 else "Sum of the counters at the end"
         figures.append(Figure("counterTotal", label, counters.total))
         figures.append(Figure("incrementsAcknowledged", "Increments acknowledged", counters.acknowledged))
-    conflicts, resolved, tables = "No site reported a conflicting write.", [], []
+    conflicts = "No site reported a conflicting write."
+    resolved = []
+    tables = []
     if conflicting:
         resolved.append(_describe_resolutions(conflicting))
         conflicts = f"{_describe_conflict_count(conflicting)}."
@@ -65,10 +66,8 @@ def build_report_section(run: SystemRun) -> ReportSection:
 
 def check_no_conflicts(run: SystemRun) -> CheckOutcome:
     """Reports a violation if any writes conflicted. The proof is the first conflicting writes to one key."""
-    conflicting, writes = (
-        _resolve_run_conflicts(run),
-        sum(op.is_write and op.outcome == "ok" for op in run.operations),
-    )
+    conflicting = _resolve_run_conflicts(run)
+    writes = sum(op.is_write and op.outcome == "ok" for op in run.operations)
     figures = (Figure("writesConflicted", "Conflicting writes", len(conflicting), harm=True),)
     if not conflicting:
         return CheckOutcome(writes, figures=figures)

@@ -69,7 +69,8 @@ def find_diverged_writes(run: SystemRun) -> dict[str, list[Operation]]:
     """
     if not find_split_brains(run):
         return {}
-    final, writes = collect_final_lists(run), select_acknowledged_writes(run)
+    final = collect_final_lists(run)
+    writes = select_acknowledged_writes(run)
     leaders = sorted(final.keys() & {event.subject for event in run.events if event.type == "LeaderElected"})
     lacking = {member: find_missing_appends(final[member], writes) for member in leaders}
     return lacking if len(lacking) > 1 and any(lacking.values()) else {}
@@ -80,11 +81,9 @@ def check_single_leader(run: SystemRun) -> CheckOutcome:
 
     The damage is the time with two leaders, and its onsets are the writes that the replaced leader took.
     """
-    writes, split_brains, lacking = (
-        select_acknowledged_writes(run),
-        find_split_brains(run),
-        find_diverged_writes(run),
-    )
+    writes = select_acknowledged_writes(run)
+    split_brains = find_split_brains(run)
+    lacking = find_diverged_writes(run)
     late_writes: list[Operation] = []
     for split in split_brains:
         late_writes += split.writes
@@ -222,10 +221,12 @@ def check_writes_never_stall(run: SystemRun) -> CheckOutcome:
 
     The figure is the longest wait in any case.
     """
-    checked, wait = sum(op.is_write for op in run.operations), _find_longest_wait(run)
+    checked = sum(op.is_write for op in run.operations)
+    wait = _find_longest_wait(run)
     if wait is None:
         return CheckOutcome(checked)
-    length_ms, stalled = wait.length_ns / NS_PER_MS, wait.length_ns >= STALL_NS
+    length_ms = wait.length_ns / NS_PER_MS
+    stalled = wait.length_ns >= STALL_NS
     figures = (Figure("longestWriteWait", "Longest wait for a write", length_ms, "ms", harm=stalled),)
     if not stalled:
         return CheckOutcome(checked, figures=figures)

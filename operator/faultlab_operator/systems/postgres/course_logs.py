@@ -66,7 +66,8 @@ def _estimate_position(reports: _Reports, member: str, at_ns: int) -> _LogPositi
     if index == 0:
         return None
     before_ns, before = member_reports[index - 1]
-    epoch, writes = before.epoch or "", before.writes or 0
+    epoch = before.epoch or ""
+    writes = before.writes or 0
     after_ns, after = member_reports[min(index, len(member_reports) - 1)]
     # After a longer silence, the log began to grow only shortly before the next report.
     since_ns = max(before_ns, after_ns - _MAX_REPORT_INTERVAL_NS)

@@ -56,7 +56,8 @@ def find_split_brains(run: SystemRun) -> list[SplitBrain]:
 
 def compute_split_duration_ns(split_brains: list[SplitBrain]) -> int:
     """Returns the total time in which any replaced leader took writes."""
-    total, counted_until = 0, None
+    total = 0
+    counted_until = None
     for start, end in sorted(split.span_ns for split in split_brains):
         begin = start if counted_until is None else max(start, counted_until)
         total += max(0, end - begin)

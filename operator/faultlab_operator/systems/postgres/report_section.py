@@ -34,12 +34,11 @@ def build_report_section(run: SystemRun) -> ReportSection:
     writes = select_acknowledged_writes(run)
     lost = sorted(find_lost_appends(run, writes), key=lambda write: write.completed or 0)
     read_but_lost = [(write, read) for write, read in find_read_then_lost(run) if write.outcome != "ok"]
-    split, waited, cancelled = (
-        list(_describe_split_brain(run)),
-        list(_describe_stall(run)),
-        list(_describe_cancelled_writes(read_but_lost)),
-    )
-    missed, why_lost = list(_describe_missed_own_writes(run, lost)), list(_explain_losses(run, lost))
+    split = list(_describe_split_brain(run))
+    waited = list(_describe_stall(run))
+    cancelled = list(_describe_cancelled_writes(read_but_lost))
+    missed = list(_describe_missed_own_writes(run, lost))
+    why_lost = list(_explain_losses(run, lost))
     tables = (
         _build_leaders_table(run, writes),
         _build_lost_table(lost),
@@ -178,11 +177,9 @@ def _narrate_repairs(run: SystemRun) -> Iterator[Sentence]:
     for event in run.events:
         if event.time_ns is None or event.time_ns < 0:
             continue
-        at, fencing, copy = (
-            format_history_time(event.time_ns),
-            facts_of(event, Fencing),
-            facts_of(event, DataReplaced),
-        )
+        at = format_history_time(event.time_ns)
+        fencing = facts_of(event, Fencing)
+        copy = facts_of(event, DataReplaced)
         fenced_names = join_names(fencing.members) if fencing else ""
         if fencing and event.type == "FencingRequested":
             text = f"{event.subject} won the election at {at}, and asked to have {fenced_names} fenced."

@@ -106,7 +106,8 @@ def check_member_invariants(events: Sequence[RunEvent]) -> CheckOutcome:
     if not violated:
         return CheckOutcome(len(events))
     first = violated[0]
-    members, reported = {event.subject for event in violated}, "reported a violated invariant"
+    members = {event.subject for event in violated}
+    reported = "reported a violated invariant"
     damage = counted_damage(len(members), f"member {reported}", f"members {reported}", [first.time_ns])
     return CheckOutcome(
         len(events),

@@ -146,10 +146,13 @@ def build_raft_children(
     new cluster. The Secret with the members' key is not included: it is created once and never written again.
     """
     membership = membership or build_initial_membership(cluster, cluster.spec.replicas)
-    name, labels, selector = cluster.metadata.name, build_raft_labels(cluster), build_raft_selector(cluster)
+    name = cluster.metadata.name
+    labels = build_raft_labels(cluster)
+    selector = build_raft_selector(cluster)
     config = build_raft_config(cluster, membership)
     metadata = build_child_metadata(name, "RaftCluster", cluster.metadata, labels)
-    pod, storage = _build_pod_spec(cluster, image, pulls), cluster.spec.storage
+    pod = _build_pod_spec(cluster, image, pulls)
+    storage = cluster.spec.storage
     return [
         build_config_map(f"{name}-config", "RaftCluster", cluster.metadata, labels, config),
         build_headless_service(metadata, selector),

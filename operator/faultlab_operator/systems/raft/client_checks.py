@@ -44,7 +44,8 @@ def check_no_foreign_writes(run: SystemRun) -> CheckOutcome:
     for op in run.operations:
         if op.f in ("write", "cas"):
             sent.setdefault(op.key, set()).add(op.value[1] if op.f == "cas" else op.value)
-    checked, foreign = 0, []
+    checked = 0
+    foreign = []
     for op in run.operations:
         if op.f == "read" and op.key in sent and op.result is not None:
             checked += 1

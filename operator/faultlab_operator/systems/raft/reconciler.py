@@ -90,7 +90,8 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         pass.
         """
         await self._record_initial_size(key, cluster)
-        pods, pods_now = self._list_pods(cluster), get_replicas(self._services, key)
+        pods = self._list_pods(cluster)
+        pods_now = get_replicas(self._services, key)
         if pods_now and not self._services.members.get_views(key):
             # Otherwise an operator that has just started would take all members for lost.
             self._follow(key, cluster, pods_now)

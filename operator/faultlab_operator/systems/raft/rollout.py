@@ -139,7 +139,8 @@ def _observe_member(
     metadata = pod["metadata"]
     template = get_revision(pod)
     terminating = is_terminating(pod)
-    ready, pod_error = is_pod_ready(pod), describe_pod_error(pod)
+    ready = is_pod_ready(pod)
+    pod_error = describe_pod_error(pod)
     return RolloutMember(
         name,
         "going" if terminating else "there",
@@ -166,7 +167,8 @@ def _describe_member_problem(
         return "it knows no leader"
     if leader_view is None or not isinstance(leader_view.status, RaftStatus):
         return "no member leads"
-    leader, status = leader_view.status, view.status
+    leader = leader_view.status
+    status = view.status
     if (status.term, status.leader) != (leader.term, leader.member):
         return f"it does not follow {leader.member} in term {leader.term} yet"
     if name != leader.member:

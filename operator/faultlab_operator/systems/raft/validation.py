@@ -50,7 +50,8 @@ def _find_log_size_problem(cluster: RaftCluster) -> str | None:
 
 def _find_resources_problem(resources: Resources) -> str | None:
     """Returns a message if a request exceeds its limit or the memory limit is too low; else None."""
-    requests, limits = resources.requests.wire(), resources.limits.wire()
+    requests = resources.requests.wire()
+    limits = resources.limits.wire()
     for name in sorted(requests.keys() & limits.keys()):
         if parse_quantity(requests[name]) > parse_quantity(limits[name]):
             return (

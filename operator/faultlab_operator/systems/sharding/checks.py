@@ -97,7 +97,8 @@ class _Liveness:
 
 def check_single_owner(events: Sequence[RunEvent]) -> CheckOutcome:
     """Reports a violation if two groups owned one key range at the same time."""
-    reports, liveness = _collect_handovers(events), _Liveness(events)
+    reports = _collect_handovers(events)
+    liveness = _Liveness(events)
     for range_reports in _group_by_range(reports):
         contradiction = next(
             (pair for pair in combinations(range_reports, 2) if _are_contradictory(*pair)), None
@@ -108,10 +109,8 @@ def check_single_owner(events: Sequence[RunEvent]) -> CheckOutcome:
             or _find_taken_without_giving(range_reports, liveness)
         )
         if offending is not None:
-            proof, clause = (
-                [report.event for report in offending],
-                "range of keys belonged to two groups at once",
-            )
+            proof = [report.event for report in offending]
+            clause = "range of keys belonged to two groups at once"
             onset_ns = max(event.time_ns or 0 for event in proof)
             damage = counted_damage(1, clause, clause, [onset_ns], at_least=True)
             return CheckOutcome(len(reports), Violation(_describe_violation(*offending), proof, damage))
@@ -195,7 +194,8 @@ def _find_taken_without_giving(
     """
     gave = {(report.handover.move, report.handover.group) for report in reports if not report.took}
     for owner, taken in pairwise(report for report in reports if report.took):
-        group, move = owner.handover.group, taken.handover.move
+        group = owner.handover.group
+        move = taken.handover.move
         if (
             group != taken.handover.group
             and (move, group) not in gave
@@ -210,7 +210,8 @@ def _derive_tenures(reports: Sequence[_HandoverReport]) -> list[_Tenure]:
 
     A report without a partner becomes a tenure of no length.
     """
-    ended, under_way = list[_Tenure](), dict[int, _HandoverReport]()
+    ended = list[_Tenure]()
+    under_way = dict[int, _HandoverReport]()
     for report in reports:
         group = report.handover.group
         if report.took:

@@ -51,7 +51,9 @@ def build_store_children(
 
     The ConfigMap comes first, because a node that joins finds itself and the others there.
     """
-    name, labels, selector = store.metadata.name, build_store_labels(store), build_store_selector(store)
+    name = store.metadata.name
+    labels = build_store_labels(store)
+    selector = build_store_selector(store)
     config = build_shards_config(store, build_store_settings(store, pods), directory)
     # Settings that are applied at runtime do not restart nodes.
     static_config = msgspec.structs.replace(config, settings=StoreSettings(nodes=()))

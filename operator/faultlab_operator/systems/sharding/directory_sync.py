@@ -87,7 +87,8 @@ class SettingsReconciler:
         Returns the Settled condition, which is true once the settings are applied with all nodes. Sends
         nothing without a leader or a map.
         """
-        views, desired = self._services.members.get_views(key), store.spec.nodes
+        views = self._services.members.get_views(key)
+        desired = store.spec.nodes
         leader = find_directory_leader(views)
         admin_url = None if leader is None else self._services.members.get_admin_url(key, leader.member)
         if leader is None or admin_url is None:
@@ -112,7 +113,8 @@ class SettingsReconciler:
     ) -> str:
         """Sends the settings unless recently confirmed. Returns what is pending; empty once they are
         applied."""
-        fingerprint, now = compute_digest(store.metadata.uid, settings), self._services.clock.monotonic()
+        fingerprint = compute_digest(store.metadata.uid, settings)
+        now = self._services.clock.monotonic()
         reached, at = self._reached.get(key, ("", 0.0))
         if reached == fingerprint and now - at < RESEND_S:
             return ""
@@ -133,7 +135,9 @@ class SettingsReconciler:
     async def _clear_volumes(self, key: Key, store: ShardedStore, count: int) -> bool:
         """Deletes the volumes of nodes beyond `count` once their pods are gone; returns whether none are
         left."""
-        kube, selector, marker = self._services.kube, build_store_selector(store), (store.metadata.uid, count)
+        kube = self._services.kube
+        selector = build_store_selector(store)
+        marker = (store.metadata.uid, count)
         pods = self._services.cache.list("Pod", key.namespace, selector)
         if any(get_ordinal(pod["metadata"]["name"]) >= count for pod in pods):
             self._cleared.pop(key, None)
@@ -143,7 +147,8 @@ class SettingsReconciler:
         claims = await kube.list("PersistentVolumeClaim", key.namespace, selector)
         leftovers = [claim for claim in claims if get_ordinal(claim["metadata"]["name"]) >= count]
         for claim in leftovers:
-            name, uid = claim["metadata"]["name"], claim["metadata"].get("uid")
+            name = claim["metadata"]["name"]
+            uid = claim["metadata"].get("uid")
             if not is_terminating(claim) and await kube.delete(claim["kind"], key.namespace, name, uid=uid):
                 log.info("%s: the volume %s of a removed node is deleted", key, name)
         if leftovers:

@@ -80,7 +80,8 @@ def narrate_failovers(shard_failovers: Sequence[ShardFailover]) -> Iterator[Sent
     for failover in shard_failovers:
         old, new = failover.old, failover.new
         if new is None:
-            time_ns, text = failover.fault[1], f"nobody took over from {old.node} during the fault"
+            time_ns = failover.fault[1]
+            text = f"nobody took over from {old.node} during the fault"
         else:
             time_ns = new.since_ns
             moved = "" if new.group == old.group else ", when the shard moved"

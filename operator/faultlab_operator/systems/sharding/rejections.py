@@ -27,7 +27,8 @@ def measure_refused_share(run: SystemRun) -> Measurement:
         return Measurement(None, "the load wrote nothing, so its end time is unknown")
     load = list(select_started_between(run.operations, last - WINDOW_S * NS_PER_S + 1, last + 1))
     busy = [operation.start for operation in load if (operation.error or "").startswith(NO_CAPACITY)]
-    share, clause = len(busy) / len(load), "operations were refused for lack of capacity"
+    share = len(busy) / len(load)
+    clause = "operations were refused for lack of capacity"
     return Measurement(
         share,
         f"in the last {WINDOW_S} s {len(busy):,} of {len(load):,} {clause}",

@@ -24,7 +24,8 @@ MAX_SHOWN_SHARDS: Final = 12
 
 def build_report_section(run: SystemRun) -> ReportSection:
     """Returns the report's section: the load's distribution, and the keys moved if a node joined or left."""
-    section, moved = _build_load_section(run), compute_key_movement(run)
+    section = _build_load_section(run)
+    moved = compute_key_movement(run)
     if moved is None:
         return section
     return section._replace(
@@ -39,7 +40,8 @@ def _build_load_section(run: SystemRun) -> ReportSection:
     """
     narrative = build_story(run)
     run = trim_to_load(run)
-    samples, heat = collect_snapshots(run), build_heat_map(run.events)
+    samples = collect_snapshots(run)
+    heat = build_heat_map(run.events)
     mitigated_ns = find_first_mitigation_ns(run.events)
     begin = average_load(samples, mitigated_ns, seconds=1) if mitigated_ns is not None else None
     before, after = begin or average_load(samples[:WINDOW_S]), average_load(samples)

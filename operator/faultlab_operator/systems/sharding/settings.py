@@ -48,7 +48,8 @@ def list_node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[
 def build_store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
     """Builds the settings that can change at run time, for the first `nodes` nodes."""
     spec = store.spec
-    capacity, mitigator = spec.capacity, spec.mitigator
+    capacity = spec.capacity
+    mitigator = spec.mitigator
     return StoreSettings(
         nodes=tuple(
             NodeSettings(address, capacity.slow_nodes.get(address.name, capacity.operations_per_second))

@@ -46,7 +46,8 @@ def build_store_status(
     `leader` is the status of the node that leads the directory. While there is none, the last known map is
     kept.
     """
-    before, metadata = store.status, store.metadata
+    before = store.status
+    metadata = store.metadata
     desired_nodes = list_node_names(metadata.name, store.spec.nodes)
     serving = _compute_serving_condition(desired_nodes, views, leader, pods)
     nodes = _build_node_entries(list_node_names(metadata.name, wanted_pods), views, leader, before.nodes)

@@ -46,9 +46,11 @@ def _check_audit_rules(
     problems = shop.problems[broken]
     first = _find_first_problem(shop, problems)
     if broken == "moneyConserved":  # The only rule about a customer's orders together.
-        others, noun = len(problems) - 1, "other customer"
+        others = len(problems) - 1
+        noun = "other customer"
     else:
-        others, noun = len({problem.order for problem in problems} - {None, first.order}), "other order"
+        others = len({problem.order for problem in problems} - {None, first.order})
+        noun = "other order"
     message = first.text + (f"; likewise {format_count(others, noun)}" if others else "")
     placed = [shop.placements[first.order]] if first.order in shop.placements else []
     audit = next(candidate for candidate in shop.audits if first in RULES[broken](candidate))
@@ -108,7 +110,8 @@ def _check_progress_known(run: SystemRun) -> CheckOutcome:
 def _check_no_lock_timeouts(run: SystemRun) -> CheckOutcome:
     """Checks that no order or cancellation gave up waiting for a locked row."""
     shop = ShopRun(run)
-    waited, count = observations.find_blocked_requests(shop), len(shop.placements) + len(shop.cancellations)
+    waited = observations.find_blocked_requests(shop)
+    count = len(shop.placements) + len(shop.cancellations)
     if not waited:
         return _make_pass(count, damage.measure_blocked_requests(shop))
     span = f"from {format_history_time(waited[0].start)} to {format_history_time(waited[-1].start)}"
@@ -119,7 +122,8 @@ def _check_no_lock_timeouts(run: SystemRun) -> CheckOutcome:
 def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
     """Checks that customers' reads showed their own accepted orders, and reports the longest delay."""
     shop = ShopRun(run)
-    count, cost = sum(bool(read.value) for read in shop.reads), damage.measure_missing_own_orders(shop)
+    count = sum(bool(read.value) for read in shop.reads)
+    cost = damage.measure_missing_own_orders(shop)
     missing = observations.find_reads_missing_own_order(shop)
     worst = max(missing, key=lambda pair: pair[0].start - (pair[1].end or 0), default=None)
     if worst is None:
@@ -136,7 +140,8 @@ def _check_own_orders_seen(run: SystemRun) -> CheckOutcome:
 def _check_replays_agree(run: SystemRun) -> CheckOutcome:
     """Checks that each rebuilt read model has the same digest as the original at the same position."""
     shop = ShopRun(run)
-    pairs, cost = list(observations.pair_replayed_checkpoints(shop)), damage.measure_differing_replays(shop)
+    pairs = list(observations.pair_replayed_checkpoints(shop))
+    cost = damage.measure_differing_replays(shop)
     for original, replay in pairs:
         if original.facts.digest != replay.facts.digest:
             text = (

@@ -70,8 +70,10 @@ def measure_money_mismatch(shop: ShopRun) -> Cost:
     """Returns the dollars wrongly charged or given away, or else by how much the accounts are off."""
     over = [balance for balance in compute_balances(shop) if balance.overcharged]
     under = [balance for balance in compute_balances(shop) if balance.undercharged]
-    charged, given = compute_overcharged_figure(shop), _compute_given_away_figure(shop)
-    orders, clauses = {balance.order for balance in (*over, *under)}, []
+    charged = compute_overcharged_figure(shop)
+    given = _compute_given_away_figure(shop)
+    orders = {balance.order for balance in (*over, *under)}
+    clauses = []
     if over:
         customers = len({balance.customer for balance in over})
         clauses.append(
@@ -179,10 +181,8 @@ MEASURE_BY_CHECK: Final[dict[str, Callable[[ShopRun], Cost]]] = {
 
 def measure_books(shop: ShopRun) -> Cost:
     """Returns the number of orders that went wrong, with the most specific thing that happened to them."""
-    orders, figures = (
-        shop.find_broken_orders(*BOOKS),
-        (compute_gone_wrong_figure(shop), compute_overcharged_figure(shop)),
-    )
+    orders = shop.find_broken_orders(*BOOKS)
+    figures = (compute_gone_wrong_figure(shop), compute_overcharged_figure(shop))
     clause = f"{len(orders):,} of {format_count(len(shop.placements), 'order')} went wrong"
     if name := next((name for name in BOOKS if shop.problems[name]), None):
         specific = MEASURE_BY_CHECK[name](shop).damage
@@ -224,7 +224,8 @@ def measure_unknown_progress(shop: ShopRun) -> Cost:
 
 def measure_blocked_requests(shop: ShopRun) -> Cost:
     """Returns how many requests failed waiting for a locked row, and for how long any request was blocked."""
-    waited, doubts = observations.find_blocked_requests(shop), observations.find_in_doubt_transactions(shop)
+    waited = observations.find_blocked_requests(shop)
+    doubts = observations.find_in_doubt_transactions(shop)
     # A blocked request is dated by when the holder of its lock got stuck, whatever other fault came later.
     times: list[int] = []
     for request in waited:

@@ -68,7 +68,8 @@ def _find_last_progress(shop: ShopRun, order: str) -> tuple[int, int]:
             ), stopped_ns
         first_ns[entry.effect] = shop.to_history_ns(entry.at_us)
 
-    began_ns, signs = requests[-1], list(first_ns.values())
+    began_ns = requests[-1]
+    signs = list(first_ns.values())
     if (row := shop.orders.get(order)) is not None:
         signs += [shop.to_history_ns(row.placed_us), shop.to_history_ns(row.changed_us)]
     signs = [began_ns, *sorted(sign_ns for sign_ns in signs if sign_ns >= began_ns)]

@@ -43,7 +43,8 @@ _RABBITMQ_ENV: Final = {
 
 def flatten_settings(spec: OrderProcessingSpec) -> Settings:
     """Flattens the spec, and fills in the defaults of the fields that only sagas have."""
-    consumers, read_model = spec.consumers or Consumers(), spec.read_model or ReadModel()
+    consumers = spec.consumers or Consumers()
+    read_model = spec.read_model or ReadModel()
     return Settings(
         transactions=spec.transactions,
         coordination=spec.coordination or "orchestration",

@@ -82,7 +82,8 @@ def _explain_in_doubt(shop: ShopRun) -> Iterator[Remark]:
     doubts = observations.find_in_doubt_transactions(shop)
     if not doubts:
         return
-    longest, text = doubts[0], timeline.describe_doubt(shop, doubts[0])
+    longest = doubts[0]
+    text = timeline.describe_doubt(shop, doubts[0])
     if longest.resolution is not None:
         text += f". The decision took more than {format_duration(round(longest.length_ns))}"
     yield Remark(f"{text}.", longest.order)
@@ -197,7 +198,8 @@ def _explain_recoveries(shop: ShopRun) -> Iterator[Remark]:
     sagas, and inboxes.
     """
     for late in shop.list_reports("LateStepIgnored", SagaAction)[:1]:
-        order, action = late.facts.order, late.facts.action
+        order = late.facts.order
+        action = late.facts.action
         text = (
             f"The compensation of {strip_load_prefix(order)} overtook its step, "
             "and left a note in the database"

@@ -28,16 +28,19 @@ def build_report_section(run: SystemRun) -> ReportSection:
     shop = ShopRun(run)
     if not shop.placements:
         return ReportSection(story=(_NO_ORDERS,))
-    timed, observed = (
-        narrate_events(shop),
-        (*_describe_blocked_requests(shop), *_describe_read_anomalies(shop), *_describe_read_models(shop)),
+    timed = narrate_events(shop)
+    observed = (
+        *_describe_blocked_requests(shop),
+        *_describe_read_anomalies(shop),
+        *_describe_read_models(shop),
     )
     if not shop.is_audited:
         explanation = (
             f"{_to_sentence(shop.explain_missing_audit())} A longer settle gives the shop more time."
         )
         return ReportSection(story=(*observed, explanation), timed=timed, headline=(explanation,))
-    all_remarks, periods = build_remarks(shop), measure_speeds(shop)
+    all_remarks = build_remarks(shop)
+    periods = measure_speeds(shop)
     known = shop.placements.keys() | shop.orders.keys() | shop.ledger.keys()
     example = [
         build_order_trace(shop, remark.order)

@@ -30,7 +30,8 @@ class PeriodSpeed(NamedTuple):
 
 def measure_speeds(shop: ShopRun) -> list[PeriodSpeed]:
     """Returns the speed before the faults and during them; without faults, that of the whole run."""
-    placed, faults = list(shop.placements.values()), shop.run.faults
+    placed = list(shop.placements.values())
+    faults = shop.run.faults
     start_ns = placed[0].start + NS_PER_S  # Connections are opened in the first second.
     periods = {"no fault": (start_ns, placed[-1].start)}
     if faults:
@@ -45,7 +46,8 @@ def measure_speeds(shop: ShopRun) -> list[PeriodSpeed]:
 def _measure_period(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> PeriodSpeed:
     """Returns a period's rates of orders offered and finished, and the median times to answer and confirm."""
     offered = finished = all_finished = 0
-    answer_times, confirm_times = [], []
+    answer_times = []
+    confirm_times = []
     for order, placed in shop.placements.items():
         finished_ns = _find_finish_time(shop, order)
         in_time = finished_ns is not None and start_ns <= finished_ns < end_ns
@@ -65,7 +67,8 @@ def _measure_period(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> P
 
 def _find_finish_time(shop: ShopRun, order: str) -> int | None:
     """Returns when an order was first confirmed or rejected, by its reply or else by the books; or None."""
-    placed, row = shop.placements[order], shop.orders.get(order)
+    placed = shop.placements[order]
+    row = shop.orders.get(order)
     if placed.result in FINAL:
         return placed.completed
     if row is None:

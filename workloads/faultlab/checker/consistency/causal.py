@@ -52,7 +52,8 @@ def check_causal_memory(history: ResolvedHistory) -> None:
     if len(by_session) > _MAX_SEPARATE_SESSIONS and is_easily_sequential(history):
         return
     for session, reads in by_session.items():
-        graph, size = DependencyGraph(history), -1
+        graph = DependencyGraph(history)
+        size = -1
         order_elements(graph, reads)
         while size != graph.size:
             size = graph.size

@@ -131,7 +131,8 @@ def check_consistency(
     `eventual` compares the reads from `settle_s` after both the last write and `healed_ns`, the end of the
     last fault. Raises UnknownModelError, and HistoryError for a malformed operation.
     """
-    model, started = get_model(consistency), time.monotonic()
+    model = get_model(consistency)
+    started = time.monotonic()
 
     def build_result(verdict: Verdict, message: str) -> ConsistencyResult:
         elapsed_ms = round((time.monotonic() - started) * 1000, 3)

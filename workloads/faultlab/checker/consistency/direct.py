@@ -104,7 +104,9 @@ class _AccessesByKey:
             return True
         if not operation_steps:
             return True
-        start, end, session = 2 * operation.index, inf, get_session(operation)
+        start = 2 * operation.index
+        end = inf
+        session = get_session(operation)
         before = self._acknowledged.get(session)
         if before is not None and (before[1] > start or overlaps(before[0], operation)):
             return False

@@ -22,7 +22,8 @@ def find_heal_time(nemesis: Iterable[Event]) -> float:
     """Returns when a Jepsen nemesis last acted, in ns; infinity if that action began a fault, and minus
     infinity if it never acted.
     """
-    healed_ns, kills = -math.inf, False
+    healed_ns = -math.inf
+    kills = False
     for event in nemesis:
         kills |= event.f == "kill"
         if event.f not in ("load", CLIENT_PROBLEM, FINAL_READS):

@@ -105,7 +105,8 @@ def _trace_premises(graph: DependencyGraph, edges: list[Edge]) -> list[Edge]:
 def _describe_edge(edge: Edge) -> Dependency:
     """Returns an edge as a `Dependency`, with a sentence on why one operation precedes the other."""
     before, after = edge.before.operation.index, edge.after.operation.index
-    names, reason = {"before": f"#{before}", "after": f"#{after}"}, _REASONS[edge.kind]
+    names = {"before": f"#{before}", "after": f"#{after}"}
+    reason = _REASONS[edge.kind]
     if (read := edge.read) is not None:
         names |= {"key": read.key.name, "reader": f"#{read.node.operation.index}"}
         if read.key.is_list and edge.kind == "ww" and edge.after.writes[read.key] not in read.listed:

@@ -33,7 +33,9 @@ class Cycle(Exception):
         self, graph: "DependencyGraph", edges: list[Edge], premises: list[Edge] | None = None
     ) -> None:
         super().__init__()
-        self.graph, self.edges, self.premises = graph, edges, premises
+        self.graph = graph
+        self.edges = edges
+        self.premises = premises
 
 
 class DependencyGraph:
@@ -87,7 +89,8 @@ class DependencyGraph:
             if all(map(done.__contains__, direct := self.predecessors(root))):
                 done[root] = direct
                 continue
-            stack, unvisited = [root], {root: iter(direct)}
+            stack = [root]
+            unvisited = {root: iter(direct)}
             while stack:
                 node = next((other for other in unvisited[stack[-1]] if other not in done), None)
                 if node is None:

@@ -149,7 +149,8 @@ class ResolvedHistory:
         self.width = 0
         """The number of bits in a set over all keys."""
         for key in self.keys.values():
-            key.offset, self.width = self.width, self.width + len(key.writers)
+            key.offset = self.width
+            self.width = self.width + len(key.writers)
         budget.check(size + sum(len(key.writers) ** 2 // 8 for key in self.keys.values()))
         known = {node.operation.index for node in whole.nodes} if whole else set()
         self.nodes: list[Node] = self._resolve_effective_nodes(pending, known)
@@ -204,7 +205,8 @@ class ResolvedHistory:
         last: dict[Hashable, Node] = {}
         known: dict[tuple[Hashable, Key], tuple[int, ...]] = {}
         for node in self.nodes:
-            operation, session = node.operation, get_session(node.operation)
+            operation = node.operation
+            session = get_session(node.operation)
             node.previous = last.get(session)
             _require_sequential(node)
             if operation.outcome == "ok":
@@ -379,7 +381,8 @@ def overlaps(before: Operation, operation: Operation) -> bool:
 def _require_sequential(node: Node) -> None:
     """Raises HistoryError if the operation overlaps the previous operation of its session."""
     if node.previous is not None:
-        before, operation = node.previous.operation, node.operation
+        before = node.previous.operation
+        operation = node.operation
         if overlaps(before, operation):
             why = f"overlaps event {before.index} of the same session; give each client its own session"
             raise build_operation_error(operation, why)

@@ -86,7 +86,8 @@ def _has_order_suggested_by_times(history: ResolvedHistory) -> bool:
     """Returns whether there is a sequential order with each register's writes as `_guess_write_order` has
     them.
     """
-    graph, readers = DependencyGraph(history), _index_register_reads(history)
+    graph = DependencyGraph(history)
+    readers = _index_register_reads(history)
     _order_lists(graph)
     for key in history.keys.values():
         if key.is_list or not key.reads:

@@ -115,7 +115,8 @@ class _SessionCheck:
                 if source.operation.index >= newest.get(pair := (node.session, source.session), -1):
                     newest[pair] = source.operation.index
                     required |= states[source].carried
-            seen, written = 0, node.written()
+            seen = 0
+            written = node.written()
             for read in node.reads:
                 yield read, read.key.select(required)
                 if read.observed:
@@ -131,7 +132,8 @@ class _SessionCheck:
 
     def _may_return(self, view: _View, read: Read, required: int) -> bool:
         """Returns whether the read's result fits the session's view of the register, and updates the view."""
-        source, earlier = read.observed[0], self._graph.earlier[read.key]
+        source = read.observed[0]
+        earlier = self._graph.earlier[read.key]
         for number in self._graph.iter_latest_writes(read.key, required & ~view.known):
             view.overwritten |= earlier[number]
             view.known |= earlier[number] | 1 << number
@@ -145,7 +147,8 @@ class _SessionCheck:
         """Returns the cycle that proves the read stale: a required write is newer than the one that the read
         returned, and the premises say why.
         """
-        key, source = read.key, read.observed[0]
+        key = read.key
+        source = read.observed[0]
         if (newer := self._find_same_or_newer(key, required & ~(1 << source), source)) is not None:
             return self._build_missed_write_cycle(read, newer, self._prove_older(key, source, newer))
         for other, its_required in self._iter_requirements():
@@ -155,10 +158,8 @@ class _SessionCheck:
             ):
                 continue
             between = other.observed[0]
-            hidden, newer = (
-                self._find_same_or_newer(key, its_required, source),
-                self._find_same_or_newer(key, required, between),
-            )
+            hidden = self._find_same_or_newer(key, its_required, source)
+            newer = self._find_same_or_newer(key, required, between)
             if hidden is not None and newer is not None:
                 premises = [
                     *self._prove_older(key, source, hidden),
@@ -228,7 +229,8 @@ def _compute_version_order(key: Key) -> list[int] | None:
             versions[number] = writer.operation.version
     if None in versions.values():
         return None
-    earlier, lower = [0] * len(key.writers), 0
+    earlier = [0] * len(key.writers)
+    lower = 0
     for _, equal in groupby(sorted(versions, key=lambda number: versions[number] or 0), versions.get):
         before = lower
         for number in equal:

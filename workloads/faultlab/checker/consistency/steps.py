@@ -35,7 +35,8 @@ def list_steps(operation: Operation) -> list[Step]:
     """
     if is_transaction(operation):
         return parse_steps(operation, ("r", "w", "append"))
-    f, value = operation.f, operation.value
+    f = operation.f
+    value = operation.value
     key = "(no key)" if operation.key is None else operation.key
     if f in READS:
         return [("r", key, operation.result)] if operation.outcome == "ok" else []

@@ -19,7 +19,8 @@ def require_visible(graph: DependencyGraph, read: Read, required: int, *, order:
         if missing := required & ~read.elements:
             raise _build_missed_write_cycle(graph, read, missing.bit_length() - 1)
         return
-    source, earlier = read.observed[0], graph.earlier[key]
+    source = read.observed[0]
+    earlier = graph.earlier[key]
     for number in graph.iter_latest_writes(key, required & ~(earlier[source] | 1 << source)):
         if earlier[number] >> source & 1:
             raise _build_missed_write_cycle(graph, read, number)

@@ -51,7 +51,8 @@ def anomaly_from_finding(transactions: Transactions, finding: Finding) -> Anomal
     name, plain, _ = _FINDINGS[finding.name]
     cycle: tuple[Edge, ...] = ()
     if finding.name == "lost-update":
-        (one, other), label = finding.transactions, Label("rw", "missed", finding.key)
+        (one, other) = finding.transactions
+        label = Label("rw", "missed", finding.key)
         cycle = _build_edges(transactions, [Link(one, other, label), Link(other, one, label)])
         if not _may_overlap(transactions, one, other):
             name = finding.name  # P4 is an interleaving; a failover loses updates without one
@@ -149,7 +150,8 @@ def _name_cycle_with_one_miss(
     """Names a cycle whose only rw edge is `miss`: a stale read, read skew, non-repeatable read or lost
     update; None if no name fits. `entry` is the edge that leads to its reader.
     """
-    reader, key = miss.before, miss.label.key
+    reader = miss.before
+    key = miss.label.key
     if entry.kind in ("session", "realtime"):
         return "stale read"
     if entry.key is not key or key is None:

@@ -55,7 +55,8 @@ def check_isolation(
     time limit bounds the search that registers and unread appends may need; all other work is linear.
     Raises UnknownModelError, and HistoryError for a malformed operation or an element that is appended twice.
     """
-    started, required_level = time.monotonic(), get_level(level)
+    started = time.monotonic()
+    required_level = get_level(level)
     return check_transactions(from_operations(operations), required_level, all_levels, started, time_limit_s)
 
 
@@ -96,7 +97,8 @@ class _LevelChecker:
     """Decides isolation levels for one history, and collects the verdicts, the anomalies and the doubts."""
 
     def __init__(self, transactions: Transactions, deadline: float) -> None:
-        self.transactions, self.deadline = transactions, deadline
+        self.transactions = transactions
+        self.deadline = deadline
         self.resolver = Resolver(transactions)
         self.resolved = self.resolver.resolve({})
         self.verdicts: dict[str, Verdict] = {}
@@ -169,7 +171,8 @@ class _LevelChecker:
             if not proofs and self.resolver.ambiguous:
                 proofs = self._refute_each_matching(level, deadline)
         except Undecided as doubt:
-            self.verdicts[level.name], self.doubts[level.name] = "unknown", str(doubt)
+            self.verdicts[level.name] = "unknown"
+            self.doubts[level.name] = str(doubt)
             return []
         if not proofs:
             self.verdicts |= {name: "valid" for name, other in LEVELS.items() if level.includes(other)}
@@ -210,7 +213,9 @@ class _LevelChecker:
         Databases mostly keep to real time, at least for their writers, whatever they promise. Each choice
         then affects only its neighbours in time. Without times, the order of lines or of sessions is used.
         """
-        transactions, resolved, level = self.transactions, graph.resolved, graph.level
+        transactions = self.transactions
+        resolved = graph.resolved
+        level = graph.level
         if level.order == Order.REAL_TIME:
             return
         if level.rule == Rule.SNAPSHOT and all(key.function != "w" for key in transactions.keys):
@@ -249,7 +254,8 @@ class _LevelChecker:
             else f"got {format_json(thaw(value)):.80} twice"
         )
         doubt = Undecided(f"{name} {what}, so nobody knows which write a read saw; write unique values")
-        undecided, proofs = False, list[Anomaly]()
+        undecided = False
+        proofs = list[Anomaly]()
         for tried, sources in enumerate(product(*ambiguous.values())):
             if tried * len(self.transactions) > _MAX_RESOLVE_WORK or time.monotonic() > deadline:
                 raise doubt

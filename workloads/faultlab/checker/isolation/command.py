@@ -57,7 +57,8 @@ def check_file(
     without a model, has no transactions.
     """
     started = time.monotonic()
-    is_file, checked = str(path) != "-", "each isolation level" if level == ALL else level
+    is_file = str(path) != "-"
+    checked = "each isolation level" if level == ALL else level
     if is_file and is_too_long(path):
         if model is None:
             next(
@@ -85,11 +86,14 @@ def check_file(
 
 def _require_transactions(events: Iterable[Event]) -> Iterator[Event]:
     """Yields the events, but raises CheckerError early if the history does not begin with a transaction."""
-    stream, has_transaction, has_clients = iter(events), False, False
+    stream = iter(events)
+    has_transaction = False
+    has_clients = False
     for event in stream:
         yield event
         if event.process != NEMESIS:
-            has_transaction, has_clients = event.f == "txn" or has_steps(event.value), True
+            has_transaction = event.f == "txn" or has_steps(event.value)
+            has_clients = True
             if has_transaction or event.type == "ok":
                 break
     if has_clients and not has_transaction:
@@ -126,7 +130,8 @@ def _format_level_table(result: IsolationResult) -> Iterator[str]:
     names = list(LEVELS)
     names[names.index(NEXT_WEAKER_LEVEL.name) + 1 : 0] = RELATED
     for name in names:
-        verdict, level = result.levels[name], LEVELS.get(name, NEXT_WEAKER_LEVEL)
+        verdict = result.levels[name]
+        level = LEVELS.get(name, NEXT_WEAKER_LEVEL)
         reasons = [anomaly.title for anomaly in result.anomalies if level.includes(LEVELS[anomaly.level])]
         if verdict == "unknown":
             reasons = ["as above" if result.doubts[name] == result.message else result.doubts[name]]

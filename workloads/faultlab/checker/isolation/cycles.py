@@ -87,7 +87,9 @@ def _rank_origins(graph: IsolationGraph, component: list[int]) -> list[int]:
     """Returns the component's nodes of transactions, first those with an edge furthest back in time; every
     cycle needs such an edge.
     """
-    count, starts, ends = graph.count, graph.transactions.starts, graph.transactions.ends
+    count = graph.count
+    starts = graph.transactions.starts
+    ends = graph.transactions.ends
 
     def backwardness(node: int) -> int:
         others = [ends[after % count] for after in graph.successors[node] if after < graph.first_hub]

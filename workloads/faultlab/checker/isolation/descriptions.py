@@ -99,7 +99,8 @@ def draw(anomaly: Anomaly) -> list[str]:
 
     The history's text is in them unescaped.
     """
-    cycle, transactions = as_dependencies(anomaly), anomaly.transactions
+    cycle = as_dependencies(anomaly)
+    transactions = anomaly.transactions
     if len(cycle) > _MAX_DRAWN_EDGES:
         skipped = cycle[_MAX_DRAWN_EDGES - 2 : -1]
         why = f"... and so on, through {len(skipped) - 1:,} more transactions (all of them with --json)"

@@ -64,7 +64,9 @@ class IsolationGraph:
 
         The `punctual` transactions have to commit in the order of their times, whatever the level.
         """
-        self.transactions, self.resolved, self.level = transactions, resolved, level
+        self.transactions = transactions
+        self.resolved = resolved
+        self.level = level
         self.count = len(transactions)
         self.shift = self.count if level.rule == Rule.SNAPSHOT else 0
         """The distance from a transaction's commit to its start."""
@@ -92,7 +94,8 @@ class IsolationGraph:
 
     def _link(self, bundles: Iterable[EdgeGroup]) -> None:
         """Adds the groups' edges to the successor lists and in-degrees, except for self-loops."""
-        successors, degrees = self.successors, self._degrees
+        successors = self.successors
+        degrees = self._degrees
         for _, befores, afters in bundles:
             for before, after in zip(befores, afters, strict=True):
                 if before != after:
@@ -116,7 +119,8 @@ class IsolationGraph:
 
     def _add_writes(self, versions: Versions) -> None:
         """Adds the write-write edges of one key, including those to its loose versions."""
-        key, last = versions.key, versions.start.last
+        key = versions.key
+        last = versions.start.last
         self._add_dependencies(Label("ww", "next", key), *versions.ww)
         if not versions.loose:
             return
@@ -220,7 +224,8 @@ class IsolationGraph:
 
         With `guess`, the loose versions of each key are ordered as their writers finished.
         """
-        successors, degrees = self.successors, list(self._degrees)
+        successors = self.successors
+        degrees = list(self._degrees)
         guessed: list[tuple[int, int]] = []
         for versions in self.open_keys() if guess else ():
             for runs in pairwise(run for run in versions.loose if run.first != versions.updater):

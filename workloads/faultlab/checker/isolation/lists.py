@@ -22,7 +22,8 @@ def resolve_list(key: Key, resolved: Resolved) -> None:
 
     The key's `scalars` must all be null, and its elements unique.
     """
-    reader, order = key.longest_reader, key.longest
+    reader = key.longest_reader
+    order = key.longest
     readers = key.readers + [number for number, _ in key.scalars]
     lengths = key.lengths + [0] * len(key.scalars)
     resolved.note_lost_update(key, key.updates)
@@ -35,7 +36,8 @@ def resolve_list(key: Key, resolved: Resolved) -> None:
             _record_divergence(key, resolved, reads, other, longest)
             return
         reader, order = longest
-        readers, lengths = [], []
+        readers = []
+        lengths = []
     if key.previous:
         _check_own_order(key, resolved, (reader, order))
         _check_intermediate(key, resolved, order, readers, lengths)
@@ -48,7 +50,8 @@ def _add_versions(
     """Adds to `resolved` the dependencies of a list with this order, of which `readers[i]` saw the first
     `lengths[i]`. Unread appends become loose versions, and a read of the reader's own later append a finding.
     """
-    writer, size = key.writer, len(order)
+    writer = key.writer
+    size = len(order)
     writers = [writer[element] for element in order]
     # A read of nothing has no source, and one of everything no known successor: both become loops.
     sources = [writers[n - 1] if n else number for number, n in zip(readers, lengths, strict=True)]
@@ -56,14 +59,18 @@ def _add_versions(
     for number, n in compress(zip(readers, lengths, strict=True), map(int.__eq__, readers, sources)):
         if n:
             resolved.note("future-read", key, (number,), order[n - 1])
-    start, loose, updater = Run(-1, writers[-1] if writers else -1, []), [], -1
+    start = Run(-1, writers[-1] if writers else -1, [])
+    loose = []
+    updater = -1
     if size < len(writer):
         # Appends that nobody read come after all that were read, in an unknown order.
         unread = {writer[element] for element in writer.keys() - order}
         loose = [Run(number, number, []) for number in sorted(unread) if resolved.committed[number]]
         start.readers.extend(compress(readers, map(size.__eq__, lengths)))
         updater = next((number for number in start.readers if number in unread), -1)
-    wr, rw, ww = Pairs(sources, readers), Pairs(readers, successors), Pairs(writers[:-1], writers[1:])
+    wr = Pairs(sources, readers)
+    rw = Pairs(readers, successors)
+    ww = Pairs(writers[:-1], writers[1:])
     resolved.versions.append(Versions(key, wr, rw, ww, start, loose, updater))
 
 

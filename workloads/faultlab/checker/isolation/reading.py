@@ -89,7 +89,8 @@ def _read_transactions(path: Path) -> Transactions:
     @cache
     def decode_operation(number: int) -> Operation:
         events = [_decode_event(text) for text in texts[number] if text]
-        index, completion = transactions.invocations[number], transactions.completions[number]
+        index = transactions.invocations[number]
+        completion = transactions.completions[number]
         return msgspec.structs.replace(
             pair_events(events)[0], index=index, completion=completion if len(events) > 1 else None
         )
@@ -103,7 +104,8 @@ def _read_transactions(path: Path) -> Transactions:
         transactions.invocations.append(index)
         transactions.completions.append(number)
 
-    transactions, decode = Transactions(decode_operation), msgspec.json.Decoder(_Line).decode
+    transactions = Transactions(decode_operation)
+    decode = msgspec.json.Decoder(_Line).decode
     opened: dict[int, tuple[int, _Line, bytes]] = {}
     earliest: dict[int, int] = {}
     with open_plain(path) as stream:

@@ -42,7 +42,8 @@ def resolve_register(key: Key, resolved: Resolved, source_of: Mapping[Read, int]
     A read that `source_of` lacks adds no edge, but is a finding if its value was aborted or never written.
     """
     overwritten = _find_overwritten_writes(key)
-    wr, rw = Pairs([], []), Pairs([], [])
+    wr = Pairs([], [])
+    rw = Pairs([], [])
     readers: dict[int, list[int]] = {}
     for number, value in key.scalars:
         source = source_of.get((key.name, number, value))

@@ -33,7 +33,8 @@ def add_related_levels(
     If one of them is violated, the stronger levels and the whole result become invalid too. `deadline` is a
     value of `time.monotonic()`.
     """
-    levels, doubts = dict(result.levels), dict(result.doubts)
+    levels = dict(result.levels)
+    doubts = dict(result.doubts)
     if levels[_NEXT_STRONGER_LEVEL.name] == "valid" or levels[NEXT_WEAKER_LEVEL.name] == "invalid":
         levels |= dict.fromkeys(RELATED, levels[_NEXT_STRONGER_LEVEL.name])
         return msgspec.structs.replace(result, levels=levels)
@@ -48,7 +49,8 @@ def add_related_levels(
                 result, result="invalid", message=message, violation=related_result
             )
             break
-        levels[name], doubts[name] = related_result.result, related_result.message
+        levels[name] = related_result.result
+        doubts[name] = related_result.message
     doubts = {name: why for name, why in doubts.items() if levels[name] == "unknown"}
     return msgspec.structs.replace(result, levels=levels, doubts=doubts)
 

@@ -70,7 +70,8 @@ def refute(graph: IsolationGraph, deadline: float) -> list[list[Link]]:
 
 class _VersionOrderSearch:
     def __init__(self, graph: IsolationGraph, deadline: float) -> None:
-        self.graph, self.deadline = graph, deadline
+        self.graph = graph
+        self.deadline = deadline
         self.order = _guess_order(graph)
         self.positions = [0] * graph.size
         for position, node in enumerate(self.order):
@@ -83,7 +84,8 @@ class _VersionOrderSearch:
 
     def run(self) -> tuple[_Cycle, ...]:
         """Returns the cycles that refute every order of the versions, or none if an order is found."""
-        keys, positions = self.graph.open_keys(), self.positions
+        keys = self.graph.open_keys()
+        positions = self.positions
         while True:
             overlaps: list[tuple[Key, Run, Run]] = []
             for versions in keys:
@@ -162,11 +164,13 @@ class _VersionOrderSearch:
         If `before` itself follows from `after`, changes nothing and returns the path from `after` to
         `before`.
         """
-        positions, successors = self.positions, self.graph.successors
+        positions = self.positions
+        successors = self.graph.successors
         low, high = positions[after], positions[before]
         parents = {after: after}
         # Edges that rest on no decision come first: the fewer a conflict names, the further it jumps back.
-        queue, later = deque([after]), deque[tuple[int, int]]()
+        queue = deque([after])
+        later = deque[tuple[int, int]]()
         while (queue or later) and before not in parents:
             if not queue:
                 node, other = later.popleft()
@@ -225,7 +229,8 @@ def _estimate_times(graph: IsolationGraph) -> Iterator[float]:
     transactions = graph.transactions
     times: list[float] = list(transactions.ends)
     if len(set(times)) == 1:
-        totals, passed = Counter(transactions.sessions), Counter[int | str]()
+        totals = Counter(transactions.sessions)
+        passed = Counter[int | str]()
         for number, session in enumerate(transactions.sessions):
             passed[session] += 1
             times[number] = passed[session] / totals[session]

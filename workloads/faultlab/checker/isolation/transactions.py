@@ -101,7 +101,8 @@ class Transactions:
         """Gives a transaction the next number, and indexes its steps by key; its reads count only if it is
         `ok`. Values and elements must be frozen, and the caller fills the other columns.
         """
-        number, keys = len(self.outcomes), self._keys
+        number = len(self.outcomes)
+        keys = self._keys
         self.outcomes.append(outcome)
         for f, name, value in transaction_steps:
             key = keys[name]
@@ -111,7 +112,9 @@ class Transactions:
                 if key.user == number:
                     self._read_again(key, number, value)
                     continue
-                key.user, key.own, key.seen = number, None, value
+                key.user = number
+                key.own = None
+                key.seen = value
                 if (
                     type(value) is list and value == key.longest
                 ):  # the common case of `_record_read`, for speed
@@ -126,9 +129,12 @@ class Transactions:
                 key.failed[value] = number
                 continue
             if key.user != number:
-                key.user, key.own, key.seen = number, [value], _UNREAD
+                key.user = number
+                key.own = [value]
+                key.seen = _UNREAD
             elif key.own is None:
-                key.own, seen = [value], key.seen
+                key.own = [value]
+                seen = key.seen
                 key.updates.append((number, (seen[-1] if seen else None) if type(seen) is list else seen))
             else:
                 key.previous.append((number, key.own[-1], value))
@@ -152,7 +158,8 @@ class Transactions:
         """Records a read of a key that its transaction has already read or written, and a contradiction if
         the read does not fit those earlier steps.
         """
-        own, seen = key.own or [], key.seen
+        own = key.own or []
+        seen = key.seen
         if key.function == "append" or type(value) is list or type(seen) is list:
             value = [] if value is None else value
             if type(value) is not list:
@@ -189,9 +196,11 @@ def _record_read(key: Key, number: int, value: Any, own_count: int) -> None:
     if type(value) is not list:
         key.scalars.append((number, value))
         return
-    length, longest = len(value), key.longest
+    length = len(value)
+    longest = key.longest
     if length > len(longest) and value[: len(longest)] == longest:
-        key.longest, key.longest_reader = value, number
+        key.longest = value
+        key.longest_reader = number
     elif value != longest[:length]:
         key.strays.append((number, value))
         return

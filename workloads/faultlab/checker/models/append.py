@@ -148,7 +148,8 @@ class AppendModel:
         """Finds a get whose result cannot be built from the puts and appends that had begun when it ended."""
         updates = _Updates([operation for operation in operations if operation.f not in _GETS])
         gets = [operation for operation in operations if operation.f in _GETS and operation.end is not None]
-        before, earliest_times = "", [-math.inf]
+        before = ""
+        earliest_times = [-math.inf]
         for get in sorted(gets, key=lambda get: (get.result or "", get.index)):
             text: str = get.result or ""
             # The common prefix of two results was checked already.

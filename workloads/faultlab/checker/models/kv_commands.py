@@ -121,7 +121,8 @@ def _split_transaction(operation: Operation) -> list[Operation]:
     """Returns the commands of a transaction, each as an operation of its own; their outcome is `info` if the
     transaction has no answers. Raises HistoryError if it is malformed.
     """
-    value, result = operation.value, operation.result
+    value = operation.value
+    result = operation.result
     if not isinstance(value, list) or not all(
         isinstance(command, list) and len(command) == 3 for command in value
     ):
@@ -184,7 +185,8 @@ def _parse_set(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
 def _parse_cas(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     """Returns the command for a `cas` of `[expected, new]`. Only 0 or false means that it did not swap."""
-    value, result = operation.value, operation.result
+    value = operation.value
+    result = operation.result
     if not isinstance(value, list) or len(value) != 2:
         raise build_operation_error(operation, f"the value of cas is [expected, new], not {value!r}")
     swapped = result not in _NO
@@ -195,7 +197,9 @@ def _parse_cas(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
 def _parse_incr(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     """Returns the command for an `incr`, by 1 if it has no value. Raises HistoryError for a non-integer."""
-    value, result, answered = operation.value, operation.result, operation.outcome == "ok"
+    value = operation.value
+    result = operation.result
+    answered = operation.outcome == "ok"
     if answered and not _is_integer(result):
         raise build_operation_error(operation, f"the answer of incr is a number, not {result!r}")
     if value is not None and not _is_integer(value):
@@ -205,7 +209,8 @@ def _parse_incr(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
 
 def _parse_del_or_exists(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     """Returns the command for a `del` or `exists`, whose reply is a count of keys, or null if unknown."""
-    f, result = operation.f, operation.result
+    f = operation.f
+    result = operation.result
     if result is not None and not _is_integer(result):
         raise build_operation_error(operation, f"the answer of {f} is a number or null, not {result!r}")
     return KvCommand(f, cells, None, result, operation.outcome == "ok" and result is not None)

@@ -103,7 +103,8 @@ class TransactionsModel:
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns the writers of the values that kept transactions read, transitively."""
-        writers, needed = _index_writers(operations), list(kept)
+        writers = _index_writers(operations)
+        needed = list(kept)
         for index in needed:
             for step in _freeze_steps(operations[index]):
                 needed.extend(writers.pop(step, ()))

@@ -100,13 +100,16 @@ def _apply_events(
     """
     # The register of each process's open operation; None for a process that may not invoke any.
     opened: dict[int | str, _Register | None] = {NEMESIS: None}
-    count, now = 0, events[0].time if events else 0
+    count = 0
+    now = events[0].time if events else 0
     need: Hashable
     make: Hashable
     for event in chain(events, _time_out_open_operations(opened, events)):
         if event.time < now or event.uncertainty_ns:
             return None
-        now, process, kind = event.time, event.process, event.type
+        now = event.time
+        process = event.process
+        kind = event.type
 
         # An invocation opens an operation.
         if kind == "invoke":
@@ -130,7 +133,8 @@ def _apply_events(
         if invoke is None:
             start, invoke = register.overlapping.pop(process)
         else:
-            start, register.alone = 0, None
+            start = 0
+            register.alone = None
         f = event.f
         if invoke.f != f or invoke.key != event.key:
             return None
@@ -147,7 +151,8 @@ def _apply_events(
                 need = NO_VALUE
                 make = value if type(value) is int or type(value) is str else freeze(value)
             elif f == "cas" and cas and type(value) is list and len(value) == 2:
-                need, make = freeze(value[0]), freeze(value[1])
+                need = freeze(value[0])
+                make = freeze(value[1])
             else:
                 return None
             if result is not None and result is not value and not are_equal(result, value):

@@ -79,7 +79,8 @@ class RegisterSearch:
         self.needs: list[int] = []
         self.makes: list[int] = []
         for number in self.numbers:
-            need, make = steps[number].need, steps[number].make
+            need = steps[number].need
+            make = steps[number].make
             self.needs.append(need)
             self.makes.append(NOTHING if make == need else make)
         self._start = values + 1
@@ -166,8 +167,12 @@ class RegisterSearch:
         """Moves the frontier past ordered operations, orders reads and dead writes at once (rules 1 and 6),
         and returns the resulting configuration. A state that no remaining operation observes becomes DEAD.
         """
-        count, bits, opened = self.timeline.count, self.timeline.bits, self.timeline.open
-        needs, makes, last_observer = self.needs, self.makes, self._last_observer
+        count = self.timeline.count
+        bits = self.timeline.bits
+        opened = self.timeline.open
+        needs = self.needs
+        makes = self.makes
+        last_observer = self._last_observer
         links = self._links if self._links.any else None
         while True:
             while frontier < count and mask & bits[frontier]:
@@ -194,7 +199,9 @@ class RegisterSearch:
 
     def _list_successors(self, frontier: int, mask: int, state: int, used: int) -> list[_Configuration]:
         """Returns the successor configurations, the most promising last so that it is popped first."""
-        bits, needs, makes = self.timeline.bits, self.needs, self.makes
+        bits = self.timeline.bits
+        needs = self.needs
+        makes = self.makes
         forced = self._find_forced_writer(frontier, mask, state)
         if forced == _NEVER:
             return []
@@ -218,14 +225,17 @@ class RegisterSearch:
 
         The first write of the value that the next return needs is the most promising, and comes last.
         """
-        bits, needs, makes = self.timeline.bits, self.needs, self.makes
+        bits = self.timeline.bits
+        needs = self.needs
+        makes = self.makes
         followed = self._links.followed
         needed_next = needs[frontier]
         best: _Configuration | None = None
         twins: set[tuple[int, int]] = set()
         candidates: list[_Configuration] = []
         for index in waiting:
-            need, make = needs[index], makes[index]
+            need = needs[index]
+            make = makes[index]
             if make == NOTHING or (need != NOTHING and need != state):
                 continue
             if need == NOTHING and bits[index] & dead:
@@ -250,7 +260,8 @@ class RegisterSearch:
         """
         if self._last_maker[state] >= frontier:
             return -1
-        bits, opens = self.timeline.bits, self.timeline.opens
+        bits = self.timeline.bits
+        opens = self.timeline.opens
         found = -1
         for index in reversed(self._observers[state]):
             if index < frontier:

@@ -131,7 +131,9 @@ class StateSearch:
 
         Returns (frontier, mask, before).
         """
-        count, bits, kind_of = self.timeline.count, self.timeline.bits, self._kind_of
+        count = self.timeline.count
+        bits = self.timeline.bits
+        kind_of = self._kind_of
         reads = self._reads
         links = self._links if self._links.any else None
         while True:
@@ -159,7 +161,8 @@ class StateSearch:
         `before` is the state in which an info operation was just placed, or _FREE if none was. After an info
         operation, only operations may follow that would have had another outcome without it.
         """
-        bits, kind_of = self.timeline.bits, self._kind_of
+        bits = self.timeline.bits
+        kind_of = self._kind_of
         next_kind = kind_of[frontier]
         links = self._links
         kinds: set[int] = set()

@@ -42,7 +42,8 @@ def to_accesses(operations: Sequence[Operation]) -> list[Access] | None:
     """Converts operations to accesses; None if one of the operations is not a register's."""
     accesses: list[Access] = []
     for op in operations:
-        f, end = op.f, inf if op.end is None else op.end
+        f = op.f
+        end = inf if op.end is None else op.end
         if op.model is not None:
             return None
         if f == "read":
@@ -70,14 +71,16 @@ def walk_finds_order(accesses: Sequence[Access]) -> bool:
     It applies the accesses in the order of time, with a bounded amount of backtracking where they overlap.
     """
     certain, unknown = _split_by_outcome(accesses)
-    count, starts = len(certain), [*[access[0] for access in certain], inf]
+    count = len(certain)
+    starts = [*[access[0] for access in certain], inf]
     stack: list[_Choice] = [(0, (), None, 0)]
     seen: set[_Choice] = set()
     budget = 4 * count + 20
     while stack and budget > 0:
         first, pending, state, used = stack.pop()
         if pending:
-            position, horizon = first, min([access[1] for access in pending])
+            position = first
+            horizon = min([access[1] for access in pending])
         else:
             # Apply accesses while there is no choice: reads that fit, and writes that overlap nothing.
             for position in range(first, count):

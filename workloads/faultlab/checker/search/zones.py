@@ -57,14 +57,17 @@ def zones_have_order(accesses: Sequence[Access]) -> bool | None:
 
     zones: list[tuple[float, float, float]] = []
     for value in heads:
-        returned, called = inf, -inf
+        returned = inf
+        called = -inf
         while value is not NO_VALUE:
             pending.remove(value)
             start_of_write, end, _, _ = writers[value]
-            called, end = max(called, start_of_write), min(end, first_return.get(value, inf))
+            called = max(called, start_of_write)
+            end = min(end, first_return.get(value, inf))
             if end < called:
                 return False
-            returned, called = min(returned, end), max(called, last_call.get(value, -inf))
+            returned = min(returned, end)
+            called = max(called, last_call.get(value, -inf))
             value = successors.get(value, NO_VALUE)
         zones.append((returned + called, returned, called))
     # A value on no chain is part of a cycle, or came from one of two swaps of the same value.

@@ -124,7 +124,9 @@ def _mask_literals(masker: Masker, source: str) -> str:
     spans = find_secret_literals(masker, body)
     if not spans:
         return source
-    code, parts, copied_until = body.encode(), [source.removesuffix(body)], 0
+    code = body.encode()
+    parts = [source.removesuffix(body)]
+    copied_until = 0
     for start, end in spans:
         literal = code[start:end].decode()
         # What is left beside a placeholder is no secret, as in "Bearer __MASKED__".
@@ -159,7 +161,8 @@ def _mask_data(masker: Masker, name: str, text: str, content: bytes) -> str:
         with suppress(BadSettings):
             for setting, value in read_settings(name, content).items():
                 masker.mask_value(setting, value)  # Notes the values as Locust reads them.
-    masker, is_table = masker.for_a_file(), name.endswith((".csv", ".tsv", ".psv"))
+    masker = masker.for_a_file()
+    is_table = name.endswith((".csv", ".tsv", ".psv"))
     start = _start_of_table(masker, text)
     if is_table or (name.endswith((".txt", ".dat")) and _HEADINGS.fullmatch(text[start:].partition("\n")[0])):
         with suppress(csv.Error):

@@ -89,7 +89,8 @@ def _search(student: Student, harness_types: Sequence[type[Harness]]) -> Result:
 def _find_failures(student: Student, harness_type: type[Harness]) -> Iterator[_Failure]:
     """Plays one random schedule for each seed of the harness, and yields those that break an invariant."""
     for seed in range(harness_type.seeds):
-        harness, moves = harness_type(student.load), harness_type.schedule(Random(seed))
+        harness = harness_type(student.load)
+        moves = harness_type.schedule(Random(seed))
         if disaster := _play(student, harness, moves):
             yield _Failure(harness_type, seed, moves, disaster.invariant.name, harness.steps_taken)
 

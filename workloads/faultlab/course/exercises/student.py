@@ -42,7 +42,9 @@ class CodeError(BaseException):
         self, message: str, line: int | None = None, outcome: Literal["error", "unwritten"] = "error"
     ) -> None:
         super().__init__(message)
-        self.message, self.line, self.outcome = message, line, outcome
+        self.message = message
+        self.line = line
+        self.outcome = outcome
 
 
 class Student:
@@ -126,7 +128,8 @@ class Student:
 
     def _make_replacement(self, real: Callable[..., Any]) -> Callable[..., Any]:
         """Returns a replacement for `real` that calls the student's function and checks its result's type."""
-        name, expected = real.__name__, typing.get_type_hints(real)["return"]
+        name = real.__name__
+        expected = typing.get_type_hints(real)["return"]
         parameters = list(inspect.signature(real).parameters)
         accepts = _make_type_check(expected)
 

@@ -83,7 +83,8 @@ class Clients:
         """The clients that wait for the answer to a scripted request."""
         self.labels: dict[str, str] = {}
         """The label, such as "Ana #14", of each write whose key was made up with `{n}`, by that key."""
-        self.numbers, self.processes = count(1), count()
+        self.numbers = count(1)
+        self.processes = count()
         self._clients = [_Client(self, name, plan) for name, plan in clients.items()]
 
     def start(self) -> None:
@@ -96,8 +97,11 @@ class _Client:
     """One client. It schedules its next request when the previous request has ended."""
 
     def __init__(self, clients: Clients, name: str, plan: Client) -> None:
-        self._clients, self._name, self._plan = clients, name, plan
-        self._service, self._simulation = clients.service, clients.service.simulation
+        self._clients = clients
+        self._name = name
+        self._plan = plan
+        self._service = clients.service
+        self._simulation = clients.service.simulation
         self._rng = self._simulation.streams.stream(f"client/{name}")
         self._script = deque(sorted(plan.script, key=lambda request: request.at_ms))
         self._repeat = cycle(plan.repeat)
@@ -106,7 +110,8 @@ class _Client:
 
     def schedule_next_request(self) -> None:
         """Schedules the next request: the script's next line, or a repeated command if that comes first."""
-        plan, loop = self._plan, self._simulation.loop
+        plan = self._plan
+        loop = self._simulation.loop
         pause_ns = ms_to_ns(plan.every_ms * self._rng.uniform(0.8, 1.2))
         repeat_ns = max(loop.now + pause_ns, ms_to_ns(plan.from_ms))
         repeats = bool(plan.repeat) and repeat_ns < ms_to_ns(plan.until_ms)
@@ -191,7 +196,8 @@ class _Client:
             result = result[0]
         if isinstance(result, str) and result.startswith("-"):
             if len(call.targets) == 1:
-                call.member, call.result = member, result
+                call.member = member
+                call.result = result
                 self._end(
                     call, "fail" if result.startswith(_DEFINITE_ERRORS) and call.attempts == 1 else "info"
                 )
@@ -226,7 +232,8 @@ class _Client:
     def _record(self, call: Call, value: Any) -> None:
         """Records a request's invocation or completion, in the history and in the simulator's trace."""
         f, key, _ = self._service.to_history_operation(call.words)
-        now, member = self._simulation.loop.now, call.member or call.targets[0]
+        now = self._simulation.loop.now
+        member = call.member or call.targets[0]
         self._clients.history.append(
             Event(self._process, call.outcome, f, key, value, now, member=member, session=self._name)
         )

@@ -19,7 +19,8 @@ class HostedStage(Stage):
 
     def build_options(self, simulated: Simulated, settings: dict[str, Any]) -> Options:
         """Returns the options for the adapter. Raises ValueError for an unknown role or rule."""
-        experiment, system = self.experiment, simulated.system
+        experiment = self.experiment
+        system = simulated.system
         known = (*system.roles, *system.drivers)
         needed = [role for role in simulated.roles if role not in system.optional_roles]
         if not {*needed} <= {*experiment.members} <= {*known}:
@@ -41,7 +42,8 @@ class HostedStage(Stage):
         commands = self.simulation.system.commands
         if words[0] not in commands:
             raise ExperimentError(f"there is no command {words[0]!r}; choose from {', '.join(commands)}")
-        command, group = commands[words[0]], self.simulation.options.group
+        command = commands[words[0]]
+        group = self.simulation.options.group
         arity = command.spec.arity
         if len(words) < abs(arity) or 0 < arity < len(words):
             raise ExperimentError(f"{' '.join(words)!r} has the wrong number of arguments")

@@ -196,7 +196,8 @@ class Stage(Engine):
 
     def perform(self) -> Sequence[Operation]:
         """Runs the members, clients and faults to the end, and returns the history's operations."""
-        experiment, simulation = self.experiment, self.simulation
+        experiment = self.experiment
+        simulation = self.simulation
         for link in experiment.network.links.values():
             slow = Fault(kind="delay", at_ms=0, members=link.members, others=link.others)
             for channel in self._resolve_target(slow).list_channels():
@@ -245,11 +246,14 @@ class Stage(Engine):
             return Member(name=name, role="client", caption="waits")
         if call is None:
             return Member(name=name, role="client")
-        answer, tone = format_result(call), _TONES[call.outcome]
+        answer = format_result(call)
+        tone = _TONES[call.outcome]
         if self._find_missed_write(call):
-            answer, tone = f"stale: {answer}", "bad"
+            answer = f"stale: {answer}"
+            tone = "bad"
         elif call.outcome == "ok" and answer != "OK":
-            answer, tone = f"{self.answer_verb} {answer}", "plain"
+            answer = f"{self.answer_verb} {answer}"
+            tone = "plain"
         return Member(name=name, role="client", caption=_shorten(answer), tone=tone)
 
     def _resolve_target(self, fault: Fault) -> FaultTarget:
@@ -271,7 +275,8 @@ class Stage(Engine):
 
         Also extends `fault_ns`, the period that the run's faults span.
         """
-        loop, for_ms = self.simulation.loop, target.fault.for_ms
+        loop = self.simulation.loop
+        for_ms = target.fault.for_ms
         self.changes_ns.append(loop.now)
         injected = self.inject(target)
         self.slow_links |= _label_slow_links(target)

@@ -42,7 +42,9 @@ class Storyboard:
     ) -> None:
         """Steps before `from_ns` are dropped. `round_ns` is how far apart the arrows of one round may be."""
         self._round_ns = round_ns
-        self._loop, self._take_snapshot, self._from_ns = loop, take_snapshot, from_ns
+        self._loop = loop
+        self._take_snapshot = take_snapshot
+        self._from_ns = from_ns
         self._drafts: list[_Draft] = []
         self._topics: Counter[object] = Counter()
         self._rounds: dict[object, _Draft] = {}
@@ -107,7 +109,8 @@ class Storyboard:
         This is for an effect that comes some time after the round's messages have arrived. With
         `has_replies`, one inessential step may have followed, which then gets the current state too.
         """
-        draft, last_two = self._rounds.get(round_), self._drafts[-2:]
+        draft = self._rounds.get(round_)
+        last_two = self._drafts[-2:]
         if draft is None:
             return
         if draft is last_two[-1]:

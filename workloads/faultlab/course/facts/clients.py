@@ -82,7 +82,8 @@ def _compute_counts_and_latencies(
     Each fact also has an `_in_fault` form. The plain counts cover the whole run, and the plain latency only
     the time before the fault.
     """
-    before, during = operations, []
+    before = operations
+    during = []
     if fault is not None:
         before = [operation for operation in operations if _get_completed_ns(operation) < fault[0]]
         during = [op for op in operations if fault[0] <= op.start and _get_completed_ns(op) <= fault[1]]
@@ -198,7 +199,8 @@ def find_missed_write(
 
 def _count_stale_reads(operations: Sequence[Operation]) -> int:
     """Counts the reads of one key that missed a write which was acknowledged before they began."""
-    writes, ends = _get_acknowledged_writes(operations), _find_write_ends(operations)
+    writes = _get_acknowledged_writes(operations)
+    ends = _find_write_ends(operations)
     acknowledged_at = [_get_completed_ns(write) for write in writes]
     latest_start = list(accumulate((write.start for write in writes), max))
     stale = 0

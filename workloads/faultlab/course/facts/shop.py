@@ -59,7 +59,8 @@ def compute_request_facts(operations: Sequence[Operation], fault: tuple[int, int
     The operations are those of the workload `customer`. With a fault, also returns the median answer times
     before and during the fault.
     """
-    orders, reads = find_placements(operations), find_customer_reads(operations)
+    orders = find_placements(operations)
+    reads = find_customer_reads(operations)
     half_done: set[str] = set()
     for customer_read in reads:
         half_done.update(find_half_done_orders(customer_read))

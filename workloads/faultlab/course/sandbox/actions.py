@@ -66,7 +66,8 @@ def parse_action(text: str, verbs: Collection[str], members: Collection[str]) ->
     if verb not in verbs:
         raise CourseError(f"there is no action {quote(verb)} here; choose from {', '.join(verbs)}")
     form = _SYNTAX[verb]
-    named, rest = words[: form.members], words[form.members :]
+    named = words[: form.members]
+    rest = words[form.members :]
     has_too_many = len(rest) > (0 if form.numbers is None else 1)
     if len(named) < form.members or has_too_many or (form.needs_number and not rest):
         raise CourseError(f"the action {quote(text)} should have the form “{_format_usage(verb)}”")

@@ -58,7 +58,8 @@ class Setup(NamedTuple):
 
         Raises CourseError if one is malformed, or has a verb or member that this setup lacks.
         """
-        verbs, machines = self.verbs, self.system.machines(self.settings)
+        verbs = self.verbs
+        machines = self.system.machines(self.settings)
         return [parse_action(text, verbs, machines) for text in texts]
 
 

@@ -21,7 +21,8 @@ class _MemberConnection:
     """The connection to one member, which takes one command at a time."""
 
     def __init__(self, member: PeerAddress, connect: Connect) -> None:
-        self._member, self._connect = member, connect
+        self._member = member
+        self._connect = connect
         self._connection: MemberConnection | None = None
         # Not imported by name: gevent patches threading later, and a native lock would block all users.
         self._lock = threading.Lock()
@@ -57,7 +58,8 @@ class _MemberConnection:
             self._disconnect()
 
     def _disconnect(self) -> None:
-        connection, self._connection = self._connection, None
+        connection = self._connection
+        self._connection = None
         if connection is not None:
             connection.close()
 
@@ -72,11 +74,9 @@ class BroadcastConnection:
         """Sends the command to all members at once, and returns the first reply on which enough agree, or an
         error if all refuse. Otherwise closes the connections and raises Indefinite.
         """
-        deadline, finished, member_count = (
-            time.monotonic() + timeout_s,
-            threading.Event(),
-            len(self._connections),
-        )
+        deadline = time.monotonic() + timeout_s
+        finished = threading.Event()
+        member_count = len(self._connections)
         replies: queue.Queue[Reply | None] = queue.Queue()
         for connection in self._connections:
             threading.Thread(

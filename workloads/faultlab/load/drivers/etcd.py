@@ -268,7 +268,8 @@ class EtcdConnection(TcpConnection):
             nonlocal buffer
             while (end := buffer.find(b"\r\n", at_least)) < 0:
                 buffer += self.receive(deadline)
-            taken, buffer = buffer[:end], buffer[end + 2 :]
+            taken = buffer[:end]
+            buffer = buffer[end + 2 :]
             return taken
 
         content = b""

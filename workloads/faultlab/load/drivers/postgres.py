@@ -107,7 +107,9 @@ class PostgresConnection:
         `replica_counter` is shared by all clients, and spreads them over the replicas.
         """
         deadline = time.monotonic() + timeout_s
-        self._member, self._config, self._replica_counter = member, config, replica_counter
+        self._member = member
+        self._config = config
+        self._replica_counter = replica_counter
         self._parameters = _build_libpq_parameters(config, login)
         self._cancel_after_s = int(config.options.get("cancelAfterMs", 0)) / 1000
         everywhere = config.transactions is not None and config.transactions.read_everywhere

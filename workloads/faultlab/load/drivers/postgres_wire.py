@@ -117,7 +117,8 @@ class PostgresSession:
     def _read_result(self, deadline: float, *, commits: bool) -> StatementResult:
         """Reads until the server is ready again. Unless the statement itself `commits`, an automatic commit
         comes after its result, and may add an error to it."""
-        last, before_commit = None, not commits
+        last = None
+        before_commit = not commits
         self._receive(deadline)
         while (result := self._session.get_result()) is not None:
             last = result

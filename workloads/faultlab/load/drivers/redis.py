@@ -202,7 +202,8 @@ class PrimarySelector:
         if home is not self._home:
             self.close()
             self._home = self._primary = home
-            self._poll_at, self._reported_address = self._clock(), None
+            self._poll_at = self._clock()
+            self._reported_address = None
         if self._clock() >= self._poll_at:
             role = self._query_role(home)
             if role is not None:
@@ -250,7 +251,8 @@ class PrimarySelector:
 
     def _resolve(self, host: bytes, port: int) -> PeerAddress | None:
         """Returns the member at a reported address, or None. Caches the result for `RESOLVE_EVERY_S`."""
-        named, hosts = (host, port), [get_current_address(member.host) for member in self._members]
+        named = (host, port)
+        hosts = [get_current_address(member.host) for member in self._members]
         if (named, hosts) != (self._reported_address, self._hosts) or self._clock() >= self._resolve_at:
             self._reported_member = find_member(host.decode(), port, self._members)
             self._reported_address, self._hosts, self._resolve_at = (

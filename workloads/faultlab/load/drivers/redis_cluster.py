@@ -79,7 +79,8 @@ class ClusterConnection(redis.RedisConnection):
     ) -> None:
         """Connects to one node and logs in. Raises NotSent."""
         super().__init__(member, timeout_s, login, tls)
-        self._host, self._members = member.host, members
+        self._host = member.host
+        self._members = members
         self._open = partial(ClusterConnection, members=members, login=login, tls=tls)
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:

@@ -72,7 +72,8 @@ class TlsWire:
         import ssl
 
         self._wire = wire
-        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._incoming = ssl.MemoryBIO()
+        self._outgoing = ssl.MemoryBIO()
         self._session = context.wrap_bio(self._incoming, self._outgoing, server_hostname=name)
         self._wants_more = ssl.SSLWantReadError
         while True:

@@ -118,7 +118,8 @@ class _QueueTracker:
     """Drains the queue. What one member has delivered, no other has to."""
 
     def __init__(self, operations: Iterable[Operation]) -> None:
-        enqueued, dequeued = set(), set()
+        enqueued = set()
+        dequeued = set()
         for operation in operations:
             if operation.outcome == "ok" and operation.f == "enqueue":
                 enqueued.add(operation.value)
@@ -157,9 +158,11 @@ class _LogTracker:
             log = member, key
             # What one member lacks is read again at all members: a deposed leader may yet drop it too.
             unseen = self._unseen[log] = self._unseen.get(log, set(sent)).union(*self._lacking[key].values())
-            missing_offsets, offset = sorted(sent[value] for value in unseen), 0
+            missing_offsets = sorted(sent[value] for value in unseen)
+            offset = 0
             while True:
-                index, unread = bisect_left(missing_offsets, offset), max(offset, self._read_up_to[log])
+                index = bisect_left(missing_offsets, offset)
+                unread = max(offset, self._read_up_to[log])
                 offset = min([unread, *missing_offsets[index : index + 1]])
                 pairs = ask(poll_from(key, offset))[key]
                 unseen.difference_update(value for _, value in pairs)
@@ -200,8 +203,11 @@ class FinalReadRounds:
         clock: Callable[[], int],
     ) -> None:
         """`clients` maps each member's name to a client of that member."""
-        self._audit, self._clients, self._limit_s = audit, clients, limit_s
-        self._sleep, self._clock = sleep, clock
+        self._audit = audit
+        self._clients = clients
+        self._limit_s = limit_s
+        self._sleep = sleep
+        self._clock = clock
         self.began_ns = self.last_part_ns = clock()
         """See `FinalReads`."""
         self._deadline_ns = self.began_ns + int(limit_s * 1e9)

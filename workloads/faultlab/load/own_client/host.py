@@ -55,7 +55,9 @@ class ClientHost:
 
     def __init__(self, file: Path, root: Path, misses: Callable[[], Any]) -> None:
         """`misses` returns the files that the client has asked for and that were not sent."""
-        self._file, self._root, self._misses = file, root, misses
+        self._file = file
+        self._root = root
+        self._misses = misses
         self._class: Any = None
         self.methods: list[str] = []
         self._loop = asyncio.new_event_loop()
@@ -316,7 +318,8 @@ def main() -> None:
     with suppress(ValueError, OSError):  # Each call that hangs keeps its sockets.
         hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard_limit, 65_536), hard_limit))
-    file, root = Path(settings["file"]), Path(settings["root"])
+    file = Path(settings["file"])
+    root = Path(settings["root"])
     misses = _watch_files(settings["leftBehind"], file, root)
     sys.path[:0] = settings["path"]
     host = ClientHost(file, root, misses)

@@ -25,7 +25,8 @@ def resolve_pod_name(address: str, members: Sequence[PeerAddress]) -> str | None
     without_port = strip_host_brackets(address.rpartition(":")[0] or address)
     for matches_port in (True, False):  # Members on one machine differ only by their ports.
         for member in members:
-            name, host = addresses.get_pod_name(member), addresses.get_current_address(member.host) or ""
+            name = addresses.get_pod_name(member)
+            host = addresses.get_current_address(member.host) or ""
             if matches_port and address in (name, format_host_port(host, member.client_port)):
                 return name
             if not matches_port and (
@@ -45,7 +46,9 @@ class LeaderViews:
         timeout_s: float,
         is_down: Callable[[PeerAddress], bool],
     ) -> None:
-        self._members, self._connect, self._timeout_s = members, connect, timeout_s
+        self._members = members
+        self._connect = connect
+        self._timeout_s = timeout_s
         self._is_down = is_down
         self._answers: dict[str, tuple[str | None, float]] = {}
         self._ended_at = math.inf

@@ -94,7 +94,8 @@ class ClientProcess:
     def __init__(
         self, code: ClientCode, members: Sequence[PeerAddress], on_trouble: Callable[[ClientProblem], None]
     ) -> None:
-        self._code, self._members = code, members
+        self._code = code
+        self._members = members
         self.on_problem = on_trouble
         self.on_assertion: Callable[[FailedAssertion], None] = lambda _: None
         self.methods: frozenset[str] = frozenset()
@@ -150,13 +151,17 @@ class ClientProcess:
             kind, (value, misses) = report.receive(time.monotonic() + IMPORT_TIMEOUT_S)
             self.note_misses(misses)
         except TimeoutError:
-            kind, value = "mistake", f"importing {code.file.name} took more than {IMPORT_TIMEOUT_S:.0f} s"
+            kind = "mistake"
+            value = f"importing {code.file.name} took more than {IMPORT_TIMEOUT_S:.0f} s"
         except OSError:
-            kind, value = "mistake", f"importing {code.file.name} ended its process"
+            kind = "mistake"
+            value = f"importing {code.file.name} ended its process"
         finally:
             report.close()
         control.setblocking(False)
-        self._process, self._control, self.heard_at = process, control, time.monotonic()
+        self._process = process
+        self._control = control
+        self.heard_at = time.monotonic()
         if kind != "ok":
             self.stop()
             raise ClientContractError(sanitize_text(value))
@@ -166,7 +171,9 @@ class ClientProcess:
         """Asks the process to end, and kills it after the timeout, until which clients may finish their
         `close`. Does nothing if no process runs.
         """
-        process, control, output = self._process, self._control, self._output
+        process = self._process
+        control = self._control
+        output = self._output
         self._process = self._control = None
         if process is None or control is None or output is None:
             return
@@ -215,7 +222,8 @@ class ClientProcess:
         It replaces a process that has crashed, is stuck, or has too many hanging calls.
         """
         with self._replacing:
-            process, control = self._process, self._control
+            process = self._process
+            control = self._control
         if process is None or control is None:
             raise NotSent("the client's process is not running")
         parent_end, child_end = socket.socketpair()
@@ -260,7 +268,8 @@ class ClientConnection:
     """One instance of the client: a `MemberConnection` whose commands are a method's name and arguments."""
 
     def __init__(self, process: ClientProcess, lines: _JsonLinesSocket) -> None:
-        self._process, self._lines = process, lines
+        self._process = process
+        self._lines = lines
         self.hanging = 0
         """How many instances that the load has closed had not ended when this one was made."""
         process.connections.add(self)
@@ -285,9 +294,11 @@ class ClientConnection:
             kind, value = self._lines.receive(deadline)
             self._process.heard_at = time.monotonic()
         except TimeoutError:
-            kind, value = "unknown", f"{method} did not return within {timeout_s:g} s"
+            kind = "unknown"
+            value = f"{method} did not return within {timeout_s:g} s"
         except OSError:
-            kind, value = "unknown", f"the client's process ended during {method}"
+            kind = "unknown"
+            value = f"the client's process ended during {method}"
         if kind == "ok":
             return Reply(value)
         if kind == "assertion":

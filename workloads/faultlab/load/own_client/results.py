@@ -91,7 +91,8 @@ def _convert_read(result: Any) -> dict[str, Any]:
     if set(map(type, values)) - {int} or max(map(abs, values), default=0) >= 2**63:
         values = [_require_integer("read", "each value as an int", value) for value in values]
     values.sort()
-    distinct, repeated = Intervals.from_values(values), Intervals()
+    distinct = Intervals.from_values(values)
+    repeated = Intervals()
     if len(distinct) < len(values):
         repeated = Intervals.from_values(value for value, following in pairwise(values) if value == following)
     return {"ranges": distinct.ranges(), "repeated": repeated.ranges()}

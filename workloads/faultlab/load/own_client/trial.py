@@ -52,14 +52,17 @@ class _Attempt:
         deadline: float,
     ) -> None:
         """Opens a client at the member. Raises ClientError."""
-        self._process, self._member = process, member
-        self._timeout_s, self._max_lag_s = timeout_s, max_lag_s
+        self._process = process
+        self._member = member
+        self._timeout_s = timeout_s
+        self._max_lag_s = max_lag_s
         self._connection = process.connect(member, timeout_s)
         self.deadline = deadline
         """The deadline of the whole trial."""
         self.methods = process.methods
         name = uuid.uuid4().hex[:8]
-        self.key, self.other_key = f"{name}-trial0", f"{name}-trial1"
+        self.key = f"{name}-trial0"
+        self.other_key = f"{name}-trial1"
         self.values = count(derive_first_value(name) + 1)
         """Unused values for a set or a queue. Under a key of its own, small numbers will do."""
 
@@ -184,7 +187,8 @@ def _try_log(attempt: _Attempt) -> None:
 
 def _try_transactions(attempt: _Attempt) -> None:
     """Checks that `txn` reads earlier appends in order after a restart, and sees its own appends."""
-    key, other = attempt.key, attempt.other_key
+    key = attempt.key
+    other = attempt.other_key
     attempt.call("txn", [["append", key, 2]])
     attempt.call("txn", [["append", key, 1]])
     attempt.restart_process()
@@ -219,8 +223,10 @@ class ClientTrial:
         self, process: ClientProcess, members: Sequence[PeerAddress], *, timeout_s: float, limit_s: float
     ) -> None:
         """`timeout_s` is for one operation, and `limit_s` for all."""
-        self._process, self._members = process, members
-        self._timeout_s, self._limit_s = timeout_s, limit_s
+        self._process = process
+        self._members = members
+        self._timeout_s = timeout_s
+        self._limit_s = limit_s
         self._deadline = time.monotonic() + limit_s
         self._first_problem = ""
 
@@ -230,7 +236,8 @@ class ClientTrial:
         says what does not work.
         """
         process = self._process
-        previous_handler, process.on_problem = process.on_problem, self._record_problem
+        previous_handler = process.on_problem
+        process.on_problem = self._record_problem
         try:
             if "setup" in process.methods:
                 self._retry_until_deadline(
@@ -277,7 +284,8 @@ class ClientTrial:
         Raises `ClientContractError` at the deadline, or at once if the client's process has reported a
         problem.
         """
-        max_lag_s, wrong_result = INITIAL_MAX_LAG_S, ""
+        max_lag_s = INITIAL_MAX_LAG_S
+        wrong_result = ""
         errors: dict[str, str] = {}
         for member in cycle(self._members):
             try:

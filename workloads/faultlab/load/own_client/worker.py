@@ -70,10 +70,8 @@ class OwnClientWorker(StoreWorker):
     ) -> None:
         assert config.own_client is not None
         self._own_client = config.own_client
-        code, source = (
-            self._own_client.code,
-            locate_working_copy(self._own_client.code, Path(config.data_dir)),
-        )
+        code = self._own_client.code
+        source = locate_working_copy(self._own_client.code, Path(config.data_dir))
         path = [*code.env.get("PYTHONPATH", "").split(":"), *PACKAGES]
         client_code = ClientCode(
             source.file, source.root, self._own_client.workload, path, code.env, code.left_behind or ""
@@ -131,7 +129,8 @@ class OwnClientWorker(StoreWorker):
         Worker 0 then runs the trial, while the other workers wait for it. Gives the load up if the client
         does not work.
         """
-        config, own_client = self._config, self._own_client
+        config = self._config
+        own_client = self._own_client
         marker = Path(config.data_dir) / f"set-up-{self.start_ns}"
         try:
             self._process.start()
@@ -156,7 +155,8 @@ class OwnClientWorker(StoreWorker):
         If the client lacks `cas`, the default mix writes instead, and a configured mix with `cas` raises
         `ClientContractError`.
         """
-        config, own_client = self._config, self._own_client
+        config = self._config
+        own_client = self._own_client
         weights = dict(own_client.weights or CLIENT_WORKLOADS[own_client.workload].weights)
         if weights.get("cas") and "cas" not in self._process.methods:
             if own_client.weights:
@@ -237,7 +237,8 @@ class OwnClientWorker(StoreWorker):
         """
         if not self._is_set_up:
             return
-        config, own_client = self._config, self._own_client
+        config = self._config
+        own_client = self._own_client
         audit = TRACKERS[own_client.workload](stream_operations(self._read_histories()))
         self._switch_to_reader()
         self._sleep(config.quiet_ms / 1000)
@@ -253,7 +254,8 @@ class OwnClientWorker(StoreWorker):
             self._record_event(MISS, miss)
         down: list[str] = []
         self._together([partial(_note_if_down, members[name], down) for name in rounds.silent])
-        began_ns, last_part_ns = rounds.began_ns - self.start_ns, rounds.last_part_ns - self.start_ns
+        began_ns = rounds.began_ns - self.start_ns
+        last_part_ns = rounds.last_part_ns - self.start_ns
         self._record_event(FINAL_READS, FinalReads(began_ns, last_part_ns, tuple(sorted(down))))
 
     def _switch_to_reader(self) -> None:

@@ -45,7 +45,8 @@ class Sets:
     type = "set"
 
     def __init__(self, keyspace: Keyspace, first: int) -> None:
-        self._keyspace, self._ignored = keyspace, _compute_other_runs_values(first)
+        self._keyspace = keyspace
+        self._ignored = _compute_other_runs_values(first)
 
     def draw(self, f: str, number: int) -> Invocation:
         """Returns a read of the set, or an add of a new value."""
@@ -71,7 +72,8 @@ class Queues:
     type = "queue"
 
     def __init__(self, keyspace: Keyspace, first: int) -> None:
-        self._keyspace, self._ignored = keyspace, _compute_other_runs_values(first)
+        self._keyspace = keyspace
+        self._ignored = _compute_other_runs_values(first)
 
     def draw(self, f: str, number: int) -> Invocation:
         """Returns an enqueue of a new value, or a dequeue."""

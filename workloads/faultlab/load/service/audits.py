@@ -93,7 +93,8 @@ class Auditor:
         is logged too. The exception may come from the listener's greenlets. Returns False if no listener
         runs.
         """
-        call, source = self._call, self._log.source
+        call = self._call
+        source = self._log.source
         if call is None:
             return False
         if find_failed_assertion(error, source.contains) is None:
@@ -109,7 +110,8 @@ class Auditor:
 
     def _finish_call(self, *, is_finished: bool) -> None:
         """Stops tracing the current listener, and logs its outcome if the listener is an audit."""
-        call, self._call = self._call, None
+        call = self._call
+        self._call = None
         if call is None:
             return
         call.trace.stop()

@@ -33,7 +33,8 @@ class ConnectionProbe:
     """
 
     def __init__(self, config: LoadConfig, start_ns: int) -> None:
-        self._service, self._start_ns = config.members[0], start_ns
+        self._service = config.members[0]
+        self._start_ns = start_ns
         self._is_enabled = config.held_back and config.connection_probe is not False
         self._output = Path(config.data_dir, "connections.log")
         self._process: subprocess.Popen[bytes] | None = None
@@ -98,7 +99,8 @@ def summarize_attempts(lines: Iterable[str], start_ns: int) -> ConnectionsReport
             and (last.outcome, last.waited_ms) == (outcome, waited_ms)
             and time_ns - last.last_ns <= MAX_GAP_NS
         ):
-            last.last_ns, last.count = time_ns, last.count + 1
+            last.last_ns = time_ns
+            last.count = last.count + 1
         else:
             attempts.append(Attempts(time_ns, time_ns, 1, cast(Outcome, outcome), waited_ms))
     return ConnectionsReport(tuple(attempts[:MAX_ENTRIES]))

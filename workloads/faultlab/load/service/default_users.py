@@ -27,7 +27,8 @@ def create_default_user_class(config: LoadConfig, take_turn: Callable[[], bool])
     """Returns a Locust user class that requests `/` if the service speaks HTTP, and otherwise connects and
     hangs up. `take_turn` waits until a request is due, and returns whether there is a schedule.
     """
-    service, timeout_s = config.members[0], _timeout_ms(config) / 1000
+    service = config.members[0]
+    timeout_s = _timeout_ms(config) / 1000
 
     class GetUser(FastHttpUser):
         network_timeout = connection_timeout = timeout_s
@@ -45,7 +46,8 @@ def create_default_user_class(config: LoadConfig, take_turn: Callable[[], bool])
         @task
         def connect(self) -> None:
             """Opens and closes one connection, with TLS if configured, and reports it to Locust."""
-            scheduled, error = take_turn(), None
+            scheduled = take_turn()
+            error = None
             began = time.perf_counter()
             try:
                 with socket.create_connection((service.host, service.client_port), timeout_s) as connection:

@@ -63,8 +63,10 @@ class LoadEnding:
         `test_stop` at the end. `is_ending` distinguishes the end of the load from a stop on Locust's page,
         after which it may go on.
         """
-        self._environment, self.is_over = environment, False
-        events, runner = environment.events, environment.runner
+        self._environment = environment
+        self.is_over = False
+        events = environment.events
+        runner = environment.runner
         events.test_start.add_listener(self._on_test_start)
         runner.stop = self._wrap_runner_stop(runner.stop)
         for hook in (events.test_stopping, events.test_stop):
@@ -153,9 +155,12 @@ class LoadEnding:
         """Calls the file's listeners of a postponed `test_stop`, of `quitting` and of `quit`, in Locust's
         order. Removes those that Locust would call again at its exit.
         """
-        environment, deadline = self._environment, time.monotonic() + self._timeout_s
-        events, arguments = environment.events, {"environment": environment}
-        is_stop_due, self._is_stop_due = self._is_stop_due, False
+        environment = self._environment
+        deadline = time.monotonic() + self._timeout_s
+        events = environment.events
+        arguments = {"environment": environment}
+        is_stop_due = self._is_stop_due
+        self._is_stop_due = False
         for listener in list(events.test_stop._handlers) if is_stop_due else ():
             self._call(listener, arguments, deadline)
         for listener in reversed(_list_file_listeners(events.quitting)):

@@ -48,7 +48,8 @@ def _wrap_request(worker: ServiceWorker, send: Method) -> Method:
             response = send(session, method, url, name, *more, **options)
             if greenlet in reporting:
                 # With `catch_response` the event comes at the end of the `with` block.
-                begun.answered_ns, begun.answer = time.monotonic_ns(), response
+                begun.answered_ns = time.monotonic_ns()
+                begun.answer = response
                 # FastHttpUser keeps an error in the body apart from one before the headers.
                 in_body = getattr(response, "request_meta", {}).get("exception")
                 begun.client_error = in_body or getattr(response, "error", None)
@@ -122,7 +123,8 @@ def _wrap_execute_task(worker: ServiceWorker, run: Method) -> Method:
 
     @wraps(run)
     def execute_next_task(tasks: Any) -> None:
-        user, task = worker.get_user(getcurrent()), tasks._task_queue[0]
+        user = worker.get_user(getcurrent())
+        task = tasks._task_queue[0]
         name = getattr(task, "__qualname__", None) or type(task).__name__
         user.begin_task(name)
         if not isinstance(task, type):  # A TaskSet may have an `on_start` of its own.

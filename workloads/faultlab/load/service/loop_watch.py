@@ -73,7 +73,9 @@ class LoopWatch:
         self, source: UserCode, is_running: Callable[[], bool], on_stall: Callable[[Stall], None]
     ) -> None:
         """`on_stall` gets each stall that began while `is_running` was true. It needs the file SCHEDSTAT."""
-        self._source, self._is_running, self._on_stall = source, is_running, on_stall
+        self._source = source
+        self._is_running = is_running
+        self._on_stall = on_stall
         self._main = _thread_id()
         self._cpu_clock = time.pthread_getcpuclockid(self._main)
         self._schedstat = os.open(SCHEDSTAT, os.O_RDONLY)
@@ -88,7 +90,8 @@ class LoopWatch:
 
     def _measure_delays(self) -> None:
         """Measures forever how late a short sleep ends, and reports the delays that amount to a stall."""
-        stalls, samples = StallDetector(), self._samples
+        stalls = StallDetector()
+        samples = self._samples
         delays: deque[tuple[int, int]] = deque()
         while True:
             self._due_ns = time.monotonic_ns() + SAMPLE_NS
@@ -110,11 +113,13 @@ class LoopWatch:
     def _sample_forever(self) -> None:
         """Samples the main thread's counters, and its line while the loop is late. Logs a long stall once."""
         own_schedstat = os.open(SCHEDSTAT, os.O_RDONLY)
-        before, logged_ns = self._read_counters(own_schedstat), 0
+        before = self._read_counters(own_schedstat)
+        logged_ns = 0
         while True:
             _sleep(SAMPLE_NS / 1e9)
             # If a call has held the GIL, this thread gets it as that call returns, still at the same line.
-            now, due_ns = self._read_counters(own_schedstat), self._due_ns
+            now = self._read_counters(own_schedstat)
+            due_ns = self._due_ns
             location, greenlet = self._locate() if now.at_ns > due_ns else (None, 0)
             self._samples.append(_build_sample(before, now, location, greenlet))
             before = now

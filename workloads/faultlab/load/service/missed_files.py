@@ -46,7 +46,8 @@ class MissedFiles:
 
     def __init__(self, left_behind: LeftBehind, root: Path) -> None:
         self._pod_root = str(root)
-        self._root, self._command_folder = _to_name(left_behind.root), _to_name(left_behind.command_folder)
+        self._root = _to_name(left_behind.root)
+        self._command_folder = _to_name(left_behind.command_folder)
         self._files = {_to_name(path): reason for path, reason in left_behind.files.items()}
         self._unlisted = {_to_name(path): reason for path, reason in left_behind.folders.items()}
         self._folders = set(chain.from_iterable(map(_list_parents, self._files)))

@@ -58,7 +58,8 @@ class SharedNumbering:
             record = records[start : start + _RECORD_BYTES]
             self._read_bytes += _RECORD_BYTES
             if len(self._placeholders) < MAX_NUMBERED:
-                before, secret = record[:_DIGEST_BYTES].hex(), record[_DIGEST_BYTES:].hex()
+                before = record[:_DIGEST_BYTES].hex()
+                secret = record[_DIGEST_BYTES:].hex()
                 self._placeholders[record] = self._numbering.get_placeholder(before, secret)
 
 

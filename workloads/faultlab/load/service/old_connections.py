@@ -97,7 +97,8 @@ class OldConnections:
 
     def _note_failure(self) -> None:
         """Begins or extends this greenlet's span of failed attempts to connect."""
-        now_ns, greenlet = time.monotonic_ns(), gevent.getcurrent()
+        now_ns = time.monotonic_ns()
+        greenlet = gevent.getcurrent()
         if greenlet in self._failed:
             self._failed[greenlet][1] = now_ns
         elif len(self._unreported) < MAX_SPANS:

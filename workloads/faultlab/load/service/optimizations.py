@@ -44,7 +44,8 @@ def _skip_absent_cookies() -> None:
 
     Unpatched, it takes a tenth of a fast client's time to find that there is no cookie.
     """
-    add, extract = CookieJar.add_cookie_header, CookieJar.extract_cookies
+    add = CookieJar.add_cookie_header
+    extract = CookieJar.extract_cookies
 
     @wraps(add)
     def add_cookie_header(jar: Any, request: Any) -> None:

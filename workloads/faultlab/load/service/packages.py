@@ -142,7 +142,8 @@ def main() -> None:
 
     It leaves the folder empty if the lab's own environment has them all. Exits 1 with pip's error.
     """
-    folder, requirements = Path(sys.argv[1]), sys.argv[2:]
+    folder = Path(sys.argv[1])
+    requirements = sys.argv[2:]
     folder.mkdir(parents=True, exist_ok=True)
     try:
         problem = _find_missing(requirements, sys.path, "load") and _install(requirements, None, folder)

@@ -66,7 +66,8 @@ class Probe:
 
         Raises OSError if the cause is local to the pod, such as a lack of ports.
         """
-        began_ns, addresses = time.monotonic_ns(), self._resolve()
+        began_ns = time.monotonic_ns()
+        addresses = self._resolve()
         if not addresses:
             return began_ns, "unresolved", 0
         # A slow lookup is not the service's doing.
@@ -75,7 +76,8 @@ class Probe:
         with ExitStack() as sockets:
             # A headless Service is open if any address is. One is usually enough to show that.
             pending = list(self._connect(addresses[:1], port, sockets))
-            others, waited_ms = addresses[1:], 0
+            others = addresses[1:]
+            waited_ms = 0
             while pending or others:
                 errors = _wait_for(pending)
                 if any(error in _ACCEPTED for error in errors.values()):
@@ -129,7 +131,8 @@ def _start_connect(connection: socket.socket, port: int, address: Any) -> int:
 
 def _wait_for(pending: Sequence[socket.socket]) -> dict[socket.socket, int]:
     """Waits for up to a step, and returns the error numbers of the sockets that have their answer."""
-    poller, by_number = select.poll(), {connection.fileno(): connection for connection in pending}
+    poller = select.poll()
+    by_number = {connection.fileno(): connection for connection in pending}
     for connection in pending:
         poller.register(connection, select.POLLOUT)
     answered = [by_number[number] for number, _ in poller.poll(STEP_MS if pending else 0)]
@@ -152,7 +155,8 @@ def main(host: str, port: int) -> None:
     # A headless Service whose pods are all silent takes a socket for each pod and attempt.
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
-    probe, threads = Probe(lambda: resolve_addresses(host, port)), list[threading.Thread]()
+    probe = Probe(lambda: resolve_addresses(host, port))
+    threads = list[threading.Thread]()
     while True:
         threads = [thread for thread in threads if thread.is_alive()]
         if len(threads) < MAX_CONCURRENT_ATTEMPTS:

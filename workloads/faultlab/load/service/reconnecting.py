@@ -24,10 +24,13 @@ class ConnectionLifetimes:
     def __init__(
         self, max_lifetime_s: float, max_per_second: int, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        self._max_lifetime_s, self._max_per_second, self._clock = max_lifetime_s, max_per_second, clock
+        self._max_lifetime_s = max_lifetime_s
+        self._max_per_second = max_per_second
+        self._clock = clock
         self._ends: WeakKeyDictionary[Any, float] = WeakKeyDictionary()
         self._random = random.Random()  # The shared generator is seeded, and draws the users' tasks.
-        self._second, self._replaced = 0, 0
+        self._second = 0
+        self._replaced = 0
 
     def begin(self, connection: Any) -> None:
         """Gives a connection a random lifetime, so that users who began together do not all reconnect
@@ -44,7 +47,8 @@ class ConnectionLifetimes:
             return False
         now = self._clock()
         if int(now) != self._second:
-            self._second, self._replaced = int(now), 0
+            self._second = int(now)
+            self._replaced = 0
         if now < self._ends[connection] or self._replaced >= self._max_per_second:
             return False
         self._replaced += 1
@@ -60,7 +64,8 @@ def install(every_ms: int, workers: int) -> None:
     from urllib3 import HTTPConnectionPool
 
     lifetimes = ConnectionLifetimes(every_ms / 1000, MAX_RECONNECTS_PER_SECOND // workers)
-    plain_get, fast_get = HTTPConnectionPool._get_conn, ConnectionPool.get_socket
+    plain_get = HTTPConnectionPool._get_conn
+    fast_get = ConnectionPool.get_socket
 
     @wraps(plain_get)
     def get_connection(pool: Any, *arguments: Any, **options: Any) -> Any:

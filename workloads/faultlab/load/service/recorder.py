@@ -96,13 +96,12 @@ class RequestRecorder(HistoryRecorder):
         """Empties `ended`: adds each request to the statistics and, if a history is recorded, buffers its
         invocation and completion, with masked names.
         """
-        ended, self.ended = self.ended, []
-        zero, buffered, is_recording, mask = (
-            self._start_ns,
-            self._buffered_events,
-            self._file is not None,
-            SECRETS.mask_name,
-        )
+        ended = self.ended
+        self.ended = []
+        zero = self._start_ns
+        buffered = self._buffered_events
+        is_recording = self._file is not None
+        mask = SECRETS.mask_name
         long_requests = self._long_requests
         for request in ended:
             lanes, method, name, begin_ns, end_ns, intended_ns, outcome, status, member, error, digest = (
@@ -123,7 +122,9 @@ class RequestRecorder(HistoryRecorder):
             lane = (
                 lanes[0] if lanes and lanes[0].free_ns < begin_ns else self._find_free_lane(lanes, begin_ns)
             )
-            lane.free_ns, process, key = end_ns, lane.process, mask(f"{method} {name}")[:MAX_KEY_LENGTH]
+            lane.free_ns = end_ns
+            process = lane.process
+            key = mask(f"{method} {name}")[:MAX_KEY_LENGTH]
             if outcome == "info":
                 lane.process = self.allocate_process()
             invoke = Event(process, "invoke", "request", key, digest, begin_ns - zero)

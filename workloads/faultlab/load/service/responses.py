@@ -63,7 +63,8 @@ class _LatestByKind(Generic[_Value]):
 
         Drops a new kind if a limit is reached.
         """
-        route, failure = _ID.sub("#", endpoint[:MAX_KEY_LENGTH]), f"{status} {_ID.sub('#', error)}"
+        route = _ID.sub("#", endpoint[:MAX_KEY_LENGTH])
+        failure = f"{status} {_ID.sub('#', error)}"
         if (route, failure) in self.latest or (
             len(self.latest) < MAX_SAMPLES
             and sum(known == route for known, _ in self.latest) < MAX_ERRORS_PER_ENDPOINT
@@ -100,9 +101,11 @@ def merge_samples(samples: Iterable[ResponseSample]) -> list[ResponseSample]:
 def _build_sample(time_ns: int, endpoint: str, error: str, body: Body) -> ResponseSample:
     """Returns the beginning of a failed request's response as masked text, without HTML markup."""
     content_type = str(body.headers.get("content-type") or "") if hasattr(body.headers, "get") else ""
-    text, truncated = _decode(body.content, content_type), len(body.content) == MAX_BODY_BYTES
+    text = _decode(body.content, content_type)
+    truncated = len(body.content) == MAX_BODY_BYTES
     if len(_NOT_TEXT.findall(text)) > len(text) // 10:
-        text, truncated = "(binary data)", False
+        text = "(binary data)"
+        truncated = False
     text = SECRETS.masker.mask(text)
     if truncated:
         # The masker cannot recognize a secret of which only the beginning was kept.

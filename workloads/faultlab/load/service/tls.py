@@ -18,7 +18,8 @@ def trust_ca(host: str, ca_file: str, server_name: str | None) -> None:
     os.environ["SSL_CERT_FILE"] = ca_file  # for custom clients
     FastHttpUser.insecure = False
     name_option = {} if server_name is None else {"server_hostname": server_name}
-    plain_init, fast_init = HttpSession.__init__, FastHttpSession.__init__
+    plain_init = HttpSession.__init__
+    fast_init = FastHttpSession.__init__
 
     @wraps(plain_init)
     def init_plain(session: Any, *arguments: Any, **options: Any) -> None:
@@ -34,4 +35,5 @@ def trust_ca(host: str, ca_file: str, server_name: str | None) -> None:
             options.setdefault("ssl_options", {"ca_certs": ca_file, **name_option})
         fast_init(session, *arguments, **options)
 
-    HttpSession.__init__, FastHttpSession.__init__ = init_plain, init_fast
+    HttpSession.__init__ = init_plain
+    FastHttpSession.__init__ = init_fast

@@ -84,7 +84,8 @@ class UserLog:
 
         Once there are too many kinds, the entry of a new kind is returned but not kept.
         """
-        now_ns, kind = self._clock(), type(error).__name__
+        now_ns = self._clock()
+        kind = type(error).__name__
         file, line = locate(error, self.source)
         key = kind, file, line, task, after, at_end
         if (known := self._exceptions.get(key)) is not None:

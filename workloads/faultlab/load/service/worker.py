@@ -206,12 +206,15 @@ class ServiceWorker(BaseWorker):
         request = self.reporting.pop(greenlet, None)
         if request is None:
             self.advance_setup()
-            user, end_ns = self.get_user(greenlet), _now()
+            user = self.get_user(greenlet)
+            end_ns = _now()
             begin_ns = max(end_ns - max(int((response_time or 0) * 1e6), 1), self._start_ns)
-            request, earliest_ns = OpenRequest("", "", user, begin_ns), begin_ns - REPORT_LAG_NS
+            request = OpenRequest("", "", user, begin_ns)
+            earliest_ns = begin_ns - REPORT_LAG_NS
         elif request in self._open:
             self._open.remove(request)
-            earliest_ns, end_ns = request.begin_ns, request.answered_ns or _now()
+            earliest_ns = request.begin_ns
+            end_ns = request.answered_ns or _now()
         else:
             return
         status = getattr(response, "status_code", None)
@@ -228,7 +231,8 @@ class ServiceWorker(BaseWorker):
             status = None  # Only its headers came.
         elif exception and status is None:
             status = find_status(exception)
-        request.method, request.name = request_type, name
+        request.method = request_type
+        request.name = name
         if status and self._config.held_back:  # Only a scenario's load is judged.
             request.fingerprint = compute_fingerprint(response)
         self._has_requested = True
@@ -283,7 +287,8 @@ class ServiceWorker(BaseWorker):
         """Returns the longest current wait for a response, except for long requests still in time."""
         if not self._long_requests.exist:
             return self.oldest_request_ms()
-        now_ns, waits_ms = _now(), [0.0]
+        now_ns = _now()
+        waits_ms = [0.0]
         for request in self._open:
             waited_ms = 0.0 if request.answered_ns else (now_ns - request.begin_ns) / 1e6
             if not self._long_requests.is_in_time(request.method, request.name, waited_ms):
@@ -342,7 +347,8 @@ class ServiceWorker(BaseWorker):
 
     def _on_user_ended(self, greenlet: Any) -> None:
         """Forgets a user whose greenlet has ended. Before the load's end, logs why the user ended."""
-        user, error = self._users.pop(greenlet), greenlet.exception
+        user = self._users.pop(greenlet)
+        error = greenlet.exception
         self._changed_ns = _now()
         self._starting.discard(greenlet)
         if not self._users:
@@ -364,15 +370,14 @@ class ServiceWorker(BaseWorker):
         """
         if user.error is not None and user.error[0] is error:
             return user.error[1]
-        entry, explained = (
-            self.log.record_exception(error, user.task, user.after),
-            explain(error, self.log.source),
-        )
+        entry = self.log.record_exception(error, user.task, user.after)
+        explained = explain(error, self.log.source)
         user.error = error, entry
         self._first_error = self._first_error or (_now(), explained)
         if user.after == "failure":
             return entry  # That request is counted, and the exception is its consequence.
-        now_ns, name = _now(), user.task.rpartition(".")[2] or "(none)"
+        now_ns = _now()
+        name = user.task.rpartition(".")[2] or "(none)"
         if is_unanswered(error):
             # A client without Locust's event has timed out, or has lost its connection.
             outcome, text = classify_failure(error, None)
@@ -407,7 +412,8 @@ class ServiceWorker(BaseWorker):
                 user.lanes, request.method, request.name, request.begin_ns, end_ns, user.intended_ns,
                 outcome, status, member, error, request.fingerprint,
             )  # fmt: skip
-            user.active_ns, user.after = end_ns, "success" if outcome == "ok" else "failure"
+            user.active_ns = end_ns
+            user.after = "success" if outcome == "ok" else "failure"
             self.recorder.ended.append(user.latest)
             user.body = body
             if error:

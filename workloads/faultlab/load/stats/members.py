@@ -70,5 +70,6 @@ def merge_outcomes(reports: Iterable[Mapping[str, MemberOutcomes]]) -> dict[str,
             total.served_ns = max(total.served_ns, outcomes.served_ns)
             total.is_addressed |= outcomes.is_addressed
             if outcomes.failed_ns > total.failed_ns:
-                total.failed_ns, total.error = outcomes.failed_ns, outcomes.error
+                total.failed_ns = outcomes.failed_ns
+                total.error = outcomes.error
     return merged

@@ -31,7 +31,8 @@ class SuccessBuffer:
 
     def flush(self) -> None:
         """Passes the buffered latencies to Locust; to be called every `FLUSH_INTERVAL_S`, and at the end."""
-        batch, self._latencies = self._latencies, {}
+        batch = self._latencies
+        self._latencies = {}
         for name, latencies in batch.items():
             entry = self._build_entry(name, latencies)
             self._stats.total.extend(entry)

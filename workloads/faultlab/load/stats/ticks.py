@@ -51,7 +51,8 @@ class Ticker:
         """Returns the ticks that have ended since the last call, dropping all but the latest
         `MAX_TICKS_AT_ONCE`.
         """
-        now_ms, now_ns = self._wall_ms(), self._clock()
+        now_ms = self._wall_ms()
+        now_ns = self._clock()
         last_ms = _last_tick_end(now_ms)
         self._reported_ms = max(self._reported_ms, last_ms - MAX_TICKS_AT_ONCE * TICK_MS)
         ticks: list[Tick] = []

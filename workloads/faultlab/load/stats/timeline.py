@@ -59,7 +59,9 @@ class Timeline:
         """Adds the load's counts for one tick, in total and by member."""
         ok = fail = info = 0
         for member_ok, member_fail, member_info in tick.members.values():
-            ok, fail, info = ok + member_ok, fail + member_fail, info + member_info
+            ok = ok + member_ok
+            fail = fail + member_fail
+            info = info + member_info
         loads = {LOAD_ID: Slice(ok, fail, info, tick.p50_ms, tick.p99_ms)}
         for member, counts in tick.members.items():
             loads[f"{LOAD_ID} {member}"] = Slice(*counts)

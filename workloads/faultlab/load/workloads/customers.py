@@ -87,7 +87,8 @@ class Customers(Workload):
 
     def _read(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         """Reads the states of a customer's unseen orders, or of all orders, and marks those as seen."""
-        customer, unseen = operation.key, operation.value
+        customer = operation.key
+        unseen = operation.value
         command = ("AUDIT", customer) if unseen is None else ("ORDERS", customer, *unseen)
         reply = channel.request(command, timeout_s)
         with suppress(TypeError, msgspec.DecodeError):

@@ -52,7 +52,9 @@ class ListTransactions:
     model = LIST_APPEND
 
     def __init__(self, keyspace: Keyspace, settings: TransactionSettings, generator: random.Random) -> None:
-        self._keyspace, self._settings, self._random = keyspace, settings, generator
+        self._keyspace = keyspace
+        self._settings = settings
+        self._random = generator
         self._drawn: Counter[int] = Counter()
         self._snapshots: deque[tuple[str, frozenset[str]]] = deque(maxlen=_REMEMBERED_READS)
         self.saw_long_fork = False
@@ -94,7 +96,8 @@ class ListTransactions:
         The result has the steps that were taken: `onCall` skips its append if it has read a leave. A read of
         `independent` is also checked for a long fork.
         """
-        deadline, pattern = time.monotonic() + timeout_s, self._settings.pattern
+        deadline = time.monotonic() + timeout_s
+        pattern = self._settings.pattern
 
         def send(*command: str) -> Any:
             return channel.request(command, max(deadline - time.monotonic(), 0))

@@ -43,7 +43,8 @@ class Registers(Workload):
         key = self._keyspace.format_numbered_key("k", number)
         if f in (READ, "delete"):
             return Invocation(f, key, None, self.type)
-        new, expected = self._keyspace.value(), self._seen.get(key)
+        new = self._keyspace.value()
+        expected = self._seen.get(key)
         if f == "write" or expected is None:
             return Invocation("write", key, new, self.type)
         return Invocation("cas", key, [expected, new], self.type)

@@ -42,7 +42,8 @@ class Transactions(Workload):
         """Draws a read of group `number`, or a transaction that reads two of its keys and writes the second
         and a third.
         """
-        group, value = self._keyspace.format_numbered_key("t", number), self._keyspace.value
+        group = self._keyspace.format_numbered_key("t", number)
+        value = self._keyspace.value
         if f == READ:
             return Invocation(READ, group, None, self.type)
         x, y, z = (f"{group}.{suffix}" for suffix in next(self._orders))

@@ -148,7 +148,8 @@ def check_availability(record: Record) -> Iterator[Finding]:
     """Yields a passed or failed finding for whether the share of successful operations reaches
     `--availability`. Yields nothing without that option, or without operations.
     """
-    required_share, operations = record.options.availability, record.operations
+    required_share = record.options.availability
+    operations = record.operations
     if required_share is None or not operations:
         return
     failed = [operation for operation in operations if operation.outcome != "ok"]

@@ -158,7 +158,8 @@ def _excerpt_traceback(record: Record, error: LoggedError) -> Excerpt:
     """
     near = record.logs[error.node].lines(error.at_ns - _AROUND_NS, error.at_ns)
     before = list(takewhile(lambda line: line != error.lines[0], near))[-_LINES_BEFORE_AN_ERROR:]
-    lines, half = list(error.lines), MAX_TRACEBACK_LINES // 2
+    lines = list(error.lines)
+    half = MAX_TRACEBACK_LINES // 2
     if (hidden := len(lines) - MAX_TRACEBACK_LINES) > 1:
         lines[half:-half] = [LogLine(lines[half].at_ns, f"({hidden:,} lines left out)".encode())]
     return Excerpt(error.node, [*before, *lines])
@@ -185,7 +186,9 @@ def _excerpt_logs(
     for node, at_ns in log_points:
         if node not in record.logs:
             continue
-        log, from_ns, to_ns = record.logs[node], at_ns - _AROUND_NS, at_ns + _AROUND_NS
+        log = record.logs[node]
+        from_ns = at_ns - _AROUND_NS
+        to_ns = at_ns + _AROUND_NS
         lines = log.lines(from_ns, to_ns)
         nearest = set(sorted(lines, key=lambda line: abs(line.at_ns - at_ns))[:LINES_PER_LOG_POINT])
         for nearby_error in find_logged_errors(node, log, from_ns - _AROUND_NS, to_ns + _AROUND_NS):
@@ -277,10 +280,12 @@ def _build_trace_events(messages: Sequence[Message]) -> Iterator[TraceEvent]:
         kind: EventKind = "dropped"
         if not has_ended:
             carried[number] = own.tick()
-            kind, stamp = "sent", own.now()
+            kind = "sent"
+            stamp = own.now()
         elif not message.dropped:
             own.receive(carried[number])
-            kind, stamp = "received", own.now()
+            kind = "received"
+            stamp = own.now()
         yield TraceEvent(
             at_ns=at_ns,
             kind=kind,

@@ -70,14 +70,18 @@ class Client:
         self, number: int, node: str, network: Network, loop: Loop, timeout_ns: int, history: History | None
     ) -> None:
         """A client without a `history` sets its node up, and reaches the node before all others."""
-        self.number, self.name, self.node = number, f"c{number}", node
+        self.number = number
+        self.name = f"c{number}"
+        self.node = node
         self.timeout_ns = timeout_ns
         self.on_free: Callable[[Client], None] | None = None
         self.request: Message | None = None
         """The last request that the client sent."""
         self.unanswered = False
         """Whether its last request got no reply."""
-        self._network, self._loop, self._history = network, loop, history
+        self._network = network
+        self._loop = loop
+        self._history = history
         self._process = number
         self._script: ClientScript | None = None
         self._open_request: Request | None = None
@@ -101,7 +105,8 @@ class Client:
 
     def start(self, script: ClientScript) -> None:
         """Starts a script, and abandons the current one if there is any."""
-        self._script, self._open_request = script, None
+        self._script = script
+        self._open_request = None
         self._resume_script(script, None)
 
     def _resume_script(self, script: ClientScript, reply: Reply | None) -> None:
@@ -128,9 +133,11 @@ class Client:
 
         If the node is down, the request fails without being sent.
         """
-        self._open_request, self._reply_without_id = request, None
+        self._open_request = request
+        self._reply_without_id = None
         self._msg_id += 1
-        kind, history = request.rpc.type, self._history
+        kind = request.rpc.type
+        history = self._history
         if history:
             event = Event(
                 self._process, "invoke", kind, request.key, request.value, self.now, member=self.node
@@ -229,9 +236,11 @@ class Client:
 
         After an `info`, the client takes a new process number.
         """
-        self._open_request, self.unanswered = None, not reply.answered
+        self._open_request = None
+        self.unanswered = not reply.answered
         if history := self._history:
-            kind, key = request.rpc.type, request.key
+            kind = request.rpc.type
+            key = request.key
             value = reply.value if reply.outcome == "ok" and request.rpc.answer else request.value
             history.add(Event(self._process, reply.outcome, kind, key, value, self.now, error=reply.error))
             if reply.code is not None:

@@ -10,7 +10,8 @@ MAX_MESSAGES: Final = 1_000_000
 MAX_BODY_BYTES: Final = 128 << 20
 MAX_LOG_BYTES: Final = 128 << 20
 """Shared evenly among the nodes."""
-ARRIVED, UNDER_WAY = "arrived", "under way"
+ARRIVED = "arrived"
+UNDER_WAY = "under way"
 _CHUNK_OVERHEAD: Final = 128
 
 

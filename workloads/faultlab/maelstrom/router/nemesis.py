@@ -55,7 +55,10 @@ class Nemesis:
 
     def __init__(self, host: Host, network: Network, seed: int, restart: Callable[[str], None]) -> None:
         self.injections: list[Injection] = []
-        self._host, self._network, self._seed, self._restart = host, network, seed, restart
+        self._host = host
+        self._network = network
+        self._seed = seed
+        self._restart = restart
 
     def schedule(self, faults: Sequence[Fault]) -> None:
         """Sets a timer to inject each fault. The faults' times count from now."""

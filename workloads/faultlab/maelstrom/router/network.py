@@ -77,8 +77,11 @@ class Network:
         self.on_sent: Callable[[Message], None] | None = None
         self.on_arrived: Callable[[Message], None] | None = None
         self._client_messages = self._arrived = self._arrived_of_clients = 0
-        self._host, self._loop, self._rng = host, host.loop, rng
-        self._latency_ns, self._distribution = int(options.latency * MS), options.latency_dist
+        self._host = host
+        self._loop = host.loop
+        self._rng = rng
+        self._latency_ns = int(options.latency * MS)
+        self._distribution = options.latency_dist
         self._held: dict[str, list[Message]] = {}
         self._due: dict[int, list[Message]] = {}
         """The messages under way, by time of arrival.
@@ -109,7 +112,9 @@ class Network:
             if not line.strip():
                 return
             raise explain_bad_line(node, line) from None
-        src, dest, body = envelope.src, envelope.dest, bytes(envelope.body)
+        src = envelope.src
+        dest = envelope.dest
+        body = bytes(envelope.body)
         if not body.startswith(b"{"):
             raise explain_bad_line(node, line)
         if src != node and src not in self.sent_to_peers and src not in self.clients:
@@ -174,7 +179,8 @@ class Network:
             # It has crossed the network already, so only a kill can still lose it.
             self._waiting_bytes -= len(message.body) + _OVERHEAD
             if self.is_down(node):
-                message.fate, message.ended_ns = "kill", self._loop.now
+                message.fate = "kill"
+                message.ended_ns = self._loop.now
             else:
                 self._hand_over(message)
 
@@ -252,12 +258,14 @@ class Network:
         """
         if self.faults and (fault := self._find_dropping_fault(message)):
             fault.hits += 1
-            message.fate, message.ended_ns = fault.kind, self._loop.now
+            message.fate = fault.kind
+            message.ended_ns = self._loop.now
         elif message.dest not in self._held or message.origin in self.services:
             self._hand_over(message)
         elif self._waiting_bytes > MAX_WAITING_BYTES // 2:
             # As a socket's buffer overflows: it is not the senders' fault that this node does not read.
-            message.fate, message.ended_ns = "pause", self._loop.now
+            message.fate = "pause"
+            message.ended_ns = self._loop.now
         else:
             self._count_waiting(message)
             self._held[message.dest].append(message)
@@ -283,7 +291,8 @@ class Network:
 
     def _hand_over(self, message: Message) -> None:
         """Marks the message as arrived, and writes it to its node or passes it to its client or service."""
-        message.fate, message.ended_ns = ARRIVED, self._loop.now
+        message.fate = ARRIVED
+        message.ended_ns = self._loop.now
         if self.on_arrived:
             self.on_arrived(message)
         dest = message.dest

@@ -52,7 +52,8 @@ class Service:
     """The base class of services, which passes each request to `answer` and sends the reply."""
 
     def __init__(self, name: str, network: Network) -> None:
-        self.name, self._network = name, network
+        self.name = name
+        self._network = network
         network.services[name] = self._receive
 
     def answer(self, sender: str, request: Body) -> tuple[Body, str]:
@@ -136,7 +137,8 @@ class SequentialStore(Store):
 
     def __init__(self, name: str, network: Network, loop: Loop, rng: Random) -> None:
         super().__init__(name, network)
-        self._loop, self._rng = loop, rng
+        self._loop = loop
+        self._rng = rng
         self._newest = 0
         self._changes: deque[_Change] = deque(maxlen=STATES_KEPT - 1)
         self._last_state_by_sender: dict[str, int] = {}
@@ -192,7 +194,8 @@ class LastWriteWinsStore(Store):
 
     def __init__(self, name: str, network: Network, loop: Loop, rng: Random) -> None:
         super().__init__(name, network)
-        self._loop, self._rng = loop, rng
+        self._loop = loop
+        self._rng = rng
         self._clocks = [0, 0]
         self._stamps: dict[bytes, tuple[int, int]] = {}
 

@@ -24,7 +24,8 @@ class Workload:
     has_final_reads: ClassVar[bool] = False
 
     def __init__(self, options: Options, rng: Random) -> None:
-        self.options, self.rng = options, rng
+        self.options = options
+        self.rng = rng
         self.timeout_ns = 5 * SECOND
 
     def setup(self) -> list[Request]:

@@ -115,7 +115,8 @@ def _was_load_held_back(record: Record) -> bool:
 
 def _check_message_count(record: Record, bounds: Bounds) -> Finding:
     """Judges the servers' messages per operation by the bound. Too many is unknown on a busy machine."""
-    measured, bound = record.messages_per_operation, bounds.messages_per_operation
+    measured = record.messages_per_operation
+    bound = bounds.messages_per_operation
     text = f"{measured:.1f} messages between servers for each operation, where the bound is {bound:g}"
     if measured < bound:
         return FEW_MESSAGES.passed(text)
@@ -130,7 +131,8 @@ def _check_latency(record: Record, values: GrowingSet, latencies: Sequence[int],
 
     The result is unknown if a busy machine can explain the excess.
     """
-    median, longest = percentile(latencies, 50), latencies[-1]
+    median = percentile(latencies, 50)
+    longest = latencies[-1]
     text = (
         f"values took {median:,} ms to reach all nodes in the median and {longest:,} ms at most, where the "
         f"bounds are {bounds.median_latency_ms:,} and {bounds.max_latency_ms:,} ms"

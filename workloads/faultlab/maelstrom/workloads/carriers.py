@@ -37,7 +37,8 @@ class CarrierSearch:
 
     def __init__(self, record: Record, adds: Mapping[int, Sequence[Operation]]) -> None:
         """`adds` maps each value to its adds that may have happened, in order of time."""
-        self._record, self._adds = record, adds
+        self._record = record
+        self._adds = adds
         self._field_has_value: dict[tuple[_Field, int], bool] = {}
 
     def find(self, value: int) -> CarryingMessages:
@@ -71,7 +72,8 @@ class CarrierSearch:
         A heartbeat's counter passes every number in time. So a lone integer counts only in a field that the
         client used, or in which the first node promptly passed it on.
         """
-        record, adds = self._record, self._adds[value]
+        record = self._record
+        adds = self._adds[value]
         digits = b"%d" % value
         known_since_ns = {add.member: add.start - MS for add in reversed(adds)}
         lone_names = set(_CLIENTS_FIELDS)

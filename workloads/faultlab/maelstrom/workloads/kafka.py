@@ -152,7 +152,8 @@ class Kafka(Workload):
                 reply = yield _poll_request({key: behind[key] for key in keys})
                 for key, reached in _get_highest_offsets(reply).items():
                     if reached >= behind[key]:
-                        behind[key], progress_ns = reached + 1, client.now
+                        behind[key] = reached + 1
+                        progress_ns = client.now
                     if reached >= self._highest[key]:
                         del behind[key]
             if behind == before:

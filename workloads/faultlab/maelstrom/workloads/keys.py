@@ -13,7 +13,8 @@ class KeyChooser:
     """
 
     def __init__(self, options: Options, rng: Random) -> None:
-        self._rng, self._max_writes = rng, options.max_writes_per_key
+        self._rng = rng
+        self._max_writes = options.max_writes_per_key
         self._live = list(range(options.key_count))
         self._weights = list(accumulate(2.0**index for index in self._live))
         self._writes = [0] * options.key_count
@@ -30,7 +31,8 @@ class KeyChooser:
         """
         index = self._choose_index()
         if self._writes[index] == self._max_writes:
-            self._live[index], self._writes[index] = self._next, 0
+            self._live[index] = self._next
+            self._writes[index] = 0
             self._next += 1
         self._writes[index] += 1
         return self._live[index], self._writes[index]

@@ -66,7 +66,8 @@ class LinearizableStore(Workload):
 
         The group moves to a new key after too many operations or unknown outcomes.
         """
-        nodes, groups = len(self.options.nodes), len(self._keys)
+        nodes = len(self.options.nodes)
+        groups = len(self._keys)
         group = client.number // (2 * nodes) % groups
         key = self._keys[group]
         if key.unknown >= _MAX_UNKNOWN or key.operations >= _MAX_OPERATIONS:
@@ -77,7 +78,8 @@ class LinearizableStore(Workload):
             reads = client.number // nodes % 2 == 0
         else:
             reads = self.rng.random() < 0.5
-        name, value = str(key.number), self.rng.randrange(_VALUES)
+        name = str(key.number)
+        value = self.rng.randrange(_VALUES)
         if reads:
             reply = yield Request(READ, {"key": key.number}, None, name, _treat_missing_as_null)
             value = reply.value or 0

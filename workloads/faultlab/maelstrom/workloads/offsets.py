@@ -146,7 +146,9 @@ def _check_final_listings(record: Record, commits: Commits) -> Finding:
 def _report_forgotten_commit(record: Record, key: str, commit: _Commit, listing: Operation) -> Finding:
     """Returns the failed finding for an acknowledged commit that a later listing lacks, with advice."""
     assert commit.operation
-    taker, node, offset = commit.operation.member, listing.member, listing.result.get(key)
+    taker = commit.operation.member
+    node = listing.member
+    offset = listing.result.get(key)
     killed_ns = record.last_kill_ns(node)
     advice = ""
     if killed_ns is not None and killed_ns > commit.start_ns:

@@ -33,7 +33,8 @@ class GrowingSet:
     """The adds and the successful reads of a run."""
 
     def __init__(self, record: Record, add: str) -> None:
-        self.record, self._add = record, add
+        self.record = record
+        self._add = add
         self.reads = [read for read in record.get_operations("read") if read.outcome == "ok"]
         self.adds: dict[int, Operation] = {}
         """Each element's first add that may have happened."""

@@ -43,8 +43,11 @@ class LostUpdate(NamedTuple):
     @property
     def advice(self) -> str:
         """The text that tells how the update was lost, and recommends cas."""
-        read, replaced, write = self.read, self.replaced, self.write
-        node, store = write.request.origin, write.request.dest
+        read = self.read
+        replaced = self.replaced
+        write = self.write
+        node = write.request.origin
+        store = write.request.dest
         found = "found nothing" if b'"read_ok"' not in read.reply.body else f"read {read.value:,}"
         return (
             f"An update was lost: {node} {found} under {write.key[:40]} in {store}"
@@ -140,7 +143,8 @@ def _find_accesses(record: Record, store: str) -> Iterator[_Access]:
         reply_body = read_body(request.origin, reply.body)
         if (reply.dest, reply_body.get("in_reply_to")) != (request.src, request_body.get("msg_id")):
             return  # The journal was full before the reply to this request.
-        kind, key = request_body.get("type"), format_value(request_body.get("key"), _MAX_KEY_BYTES)
+        kind = request_body.get("type")
+        key = format_value(request_body.get("key"), _MAX_KEY_BYTES)
         if reply_body["type"] == "read_ok" or (kind == "read" and reply_body.get("code") == NO_SUCH_KEY):
             yield _Access("read", key, reply_body.get("value", 0), request, reply)
         elif reply_body["type"] == "write_ok":

@@ -48,8 +48,12 @@ class ValueTrace:
         carried: CarryingMessages,
     ) -> None:
         """`adds` are the value's adds that may have happened, and `reads` are all reads that returned it."""
-        self._record, self._adds, self._reads, self._final = record, adds, reads, final
-        self._value, self._node = adds[0].value, final.member
+        self._record = record
+        self._adds = adds
+        self._reads = reads
+        self._final = final
+        self._value = adds[0].value
+        self._node = final.member
         self._carriers, self._ambiguous = carried
         self._add_clause = f"{adds[0].member} took it at {format_seconds(adds[0].start)}"
 
@@ -77,7 +81,8 @@ class ValueTrace:
 
     def _find_next_peer_message(self) -> list[Message]:
         """Returns the first message that the client's node sent another node after it took the value."""
-        add, nodes = self._adds[0], self._record.options.nodes
+        add = self._adds[0]
+        nodes = self._record.options.nodes
         for message in self._record.journal.messages:
             if message.sent_ns >= add.start and message.origin == add.member and message.dest in nodes:
                 return [message]
@@ -107,7 +112,8 @@ class ValueTrace:
 
         Returns None if no read, add or message shows that it had the value.
         """
-        node, began_ns = self._node, self._final.start
+        node = self._node
+        began_ns = self._final.start
         signs: list[tuple[str, int, Sequence[Message]]] = [
             ("returned", read.start, ())
             for read in self._reads
@@ -188,7 +194,8 @@ class ValueTrace:
 
     def _describe_unsent(self) -> str:
         """Says how far a value came that nobody sent to the node."""
-        took, add = self._add_clause, self._adds[0]
+        took = self._add_clause
+        add = self._adds[0]
         timely = [message for message in self._carriers if not self._is_late(message)]
         reached = sorted({message.dest for message in timely if message.fate == ARRIVED} - {add.member})
         if dropped := next((message for message in timely if message.dropped), None):
@@ -212,7 +219,9 @@ class ValueTrace:
 
     def _describe_never_left(self) -> str:
         """Describes a value that stayed at the node which took it."""
-        took, add, nodes = self._add_clause, self._adds[0], self._record.options.nodes
+        took = self._add_clause
+        add = self._adds[0]
+        nodes = self._record.options.nodes
         killed_ns = self._record.last_kill_ns(add.member)
         if killed_ns is not None and killed_ns > add.start:
             took += f", was killed at {format_seconds(killed_ns)}"

@@ -61,7 +61,8 @@ class HostedMember(MemberShell):
     def __init__(self, system: HostedSystem, config: GroupConfig, member: str, listen: str) -> None:
         """Raises ConfigError, or MemberError when the data directory cannot be used."""
         self._address = address = check_config(system, config, member)
-        self._system, self._config = system, config
+        self._system = system
+        self._config = config
         clock = SystemClock()
         self._started_at = clock.wall_time()
         key = read_key(Path(config.peer_key_file)) if config.peer_key_file is not None else None
@@ -81,7 +82,8 @@ class HostedMember(MemberShell):
         self._recorder.record(
             Event(type="Started", message=f"{member} starts as {address.role}", role=address.role)
         )
-        self.incarnation, self.events = self._recorder.incarnation, self._recorder.events
+        self.incarnation = self._recorder.incarnation
+        self.events = self._recorder.events
         self._group = group_members_by_role(system, config)
         context = MemberContext(
             member,
@@ -160,7 +162,8 @@ class HostedMember(MemberShell):
         # A copy, since the protocol may change its snapshot in place.
         state = facts.as_json()
         if state != self._replica_state:
-            self._replica_state, detail = state, msgspec.json.encode(counts).decode()
+            self._replica_state = state
+            detail = msgspec.json.encode(counts).decode()
             message = f"{self._address.name} has {detail}"
             self._recorder.record(
                 Event(type=REPLICA_STATE, message=message, detail=detail, weight="checkpoint", facts=facts)
@@ -228,10 +231,12 @@ class HostedMember(MemberShell):
         The process must reach a majority of the role that the system needs, if any, and the protocol may add
         a reason of its own.
         """
-        links, role = self._transport.links, self._system.needs
+        links = self._transport.links
+        role = self._system.needs
         reachable = {self._address.name, *(name for name, link in links.items() if link.connected)}
         if role is not None:
-            reached, total = len(reachable.intersection(self._group[role])), len(self._group[role])
+            reached = len(reachable.intersection(self._group[role]))
+            total = len(self._group[role])
             if reached <= total // 2:
                 return f"reaches {reached} of {total} {role}s; a majority is needed"
         reason: str | None = getattr(self._protocol, "why_not_ready", lambda _: None)(reachable)

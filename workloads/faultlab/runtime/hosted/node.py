@@ -60,8 +60,13 @@ class HostedNode:
         host: Host,
         recorder: EventRecorder,
     ) -> None:
-        self._system, self._name, self._table = system, context.name, context.table
-        self._protocol, self._storage, self._host, self._recorder = protocol, storage, host, recorder
+        self._system = system
+        self._name = context.name
+        self._table = context.table
+        self._protocol = protocol
+        self._storage = storage
+        self._host = host
+        self._recorder = recorder
         self._ack_before_sync = context.rule == "ackBeforeSync"
         self._servers: set[str] = set()
         for role in system.drivers:
@@ -138,7 +143,8 @@ class HostedNode:
     def stop(self) -> None:
         """Stops the node for good, and answers all pending requests with an unknown outcome."""
         self._stopped = True
-        clients, self._clients = self._clients, {}
+        clients = self._clients
+        self._clients = {}
         for slot in clients.values():
             if slot is not None:
                 slot.resolve("-UNKNOWN this member is stopping; ask another", None, None)
@@ -199,20 +205,21 @@ class HostedNode:
         """
         if self._syncing or self._stopped:
             return
-        messages, events, state, changes = (
-            self._messages,
-            self._events,
-            self._state,
-            self._table.take_changes(),
-        )
-        self._messages, self._events, self._state = [], [], None
+        messages = self._messages
+        events = self._events
+        state = self._state
+        changes = self._table.take_changes()
+        self._messages = []
+        self._events = []
+        self._state = None
         if state is None and not changes:
             self._release(messages, events)
             return
         self._syncing = True
         if self._ack_before_sync:
             self._release(messages, events)
-            messages, events = [], []
+            messages = []
+            events = []
 
         def on_synced() -> None:
             self.syncs += 1

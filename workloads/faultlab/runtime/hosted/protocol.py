@@ -158,7 +158,10 @@ class ProtocolRole(Generic[StateT]):
 
     def __init__(self, context: MemberContext, durable: StateT) -> None:
         """`durable` is the state that was saved last."""
-        self.name, self.group, self.rng, self.rule = context.name, context.group, context.rng, context.rule
+        self.name = context.name
+        self.group = context.group
+        self.rng = context.rng
+        self.rule = context.rule
         self.__context = context
         self.__calls = 0
         self._set_durable_state(durable)
@@ -255,7 +258,9 @@ class ProtocolRole(Generic[StateT]):
         """
         state = self._get_durable_state()
         ready = Ready(None if state == self.__saved else state, self._messages, self._events)
-        self.__saved, self._messages, self._events = state, [], []
+        self.__saved = state
+        self._messages = []
+        self._events = []
         return ready
 
     # This class uses `durable` and `emit` only through these, because Part has other names for them.

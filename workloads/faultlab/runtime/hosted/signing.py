@@ -13,7 +13,8 @@ class Signer:
     """Signs as one member and verifies the signatures of all."""
 
     def __init__(self, secret: bytes, member: str) -> None:
-        self._secret, self._member = secret, member
+        self._secret = secret
+        self._member = member
 
     def sign(self, data: bytes) -> bytes:
         """Returns this member's signature of `data`."""

@@ -45,10 +45,13 @@ class Storage:
 
     def __init__(self, files: FileSystem, directory: Path, system: HostedSystem, new_uuid: str) -> None:
         """Recovers the directory, or creates it under `new_uuid`. Raises OSError or `DamagedDataError`."""
-        self._files, self._system = files, system
-        self._state_file, self._log = directory / "state.json", directory / "table.log"
+        self._files = files
+        self._system = system
+        self._state_file = directory / "state.json"
+        self._log = directory / "table.log"
         self._log_bytes = self._snapshot_bytes = 0
-        self.uuid, self.state = new_uuid, system.first
+        self.uuid = new_uuid
+        self.state = system.first
         self.rows: dict[Any, Any] = {}
         files.make_directories(directory)
         self._lock = files.lock(directory / "lock")

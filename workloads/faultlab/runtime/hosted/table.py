@@ -34,5 +34,6 @@ class Table(MutableMapping[K, V]):
 
     def take_changes(self) -> dict[K, V | None]:
         """Returns the rows changed since the last call, None for deleted ones. Only the host calls this."""
-        changes, self._changes = self._changes, {}
+        changes = self._changes
+        self._changes = {}
         return changes

@@ -58,7 +58,8 @@ class FrameReader:
         Raises ProtocolError if a frame is too large.
         """
         frames: list[tuple[int, bytes]] = []
-        offset, end = 0, len(data)
+        offset = 0
+        end = len(data)
         if self._missing:
             offset = min(self._missing, end)
             self._payload += data[:offset]
@@ -68,7 +69,8 @@ class FrameReader:
             frames.append((self._channel, bytes(self._payload)))
             self._payload = bytearray()
         elif self._header:
-            data, self._header = self._header + data, b""
+            data = self._header + data
+            self._header = b""
             end = len(data)
         while end - offset >= _HEADER.size:
             length, channel = _HEADER.unpack_from(data, offset)
@@ -76,7 +78,8 @@ class FrameReader:
                 raise ProtocolError(f"a frame of {length} bytes; at most {self.max_frame_bytes} are allowed")
             offset += _HEADER.size
             if length > end - offset:
-                self._channel, self._missing = channel, length - (end - offset)
+                self._channel = channel
+                self._missing = length - (end - offset)
                 self._payload += data[offset:]
                 return frames
             frames.append((channel, data[offset : offset + length]))

@@ -195,13 +195,15 @@ class DiallingHandshake:
         if channel == REFUSED_IDENTITY and self._challenge is not None and not self.done:
             self._on_identity_refused(_decode(_IdentityRefusal, payload), self._challenge)
         if channel == WELCOME and self._challenge is not None and not self.done:
-            self.done, self.wants_clocks = True, payload == _WANTS_CLOCKS
+            self.done = True
+            self.wants_clocks = payload == _WANTS_CLOCKS
             return None
         raise Refusal("malformed", f"unexpected frame on channel {channel}; only the dialling side sends")
 
     def _on_challenge(self, challenge: Challenge) -> bytes:
         """Verifies the peer's challenge and returns this side's PROOF frame. Raises Refusal."""
-        own, hello = self._own, self._hello
+        own = self._own
+        hello = self._hello
         if len(challenge.nonce) != NONCE_BYTES:
             raise Refusal("malformed", f"a nonce of {len(challenge.nonce)} bytes; {NONCE_BYTES} are expected")
         if challenge.nonce == hello.nonce:

@@ -204,7 +204,8 @@ class RespConnection(asyncio.Protocol):
 
         Aborts the connection if the client has left more than `MAX_OUTPUT_BYTES` unread.
         """
-        out, transport = self._out, self._transport
+        out = self._out
+        transport = self._transport
         if out and transport is not None and not transport.is_closing():
             transport.write(out[0] if len(out) == 1 else b"".join(out))
             if not self._writable and transport.get_write_buffer_size() > MAX_OUTPUT_BYTES:
@@ -394,7 +395,9 @@ class RespConnection(asyncio.Protocol):
         If any command was refused, replies with an error instead.
         """
         client = self.client
-        watches, client.watches, client.transaction = client.watches, [], None
+        watches = client.watches
+        client.watches = []
+        client.transaction = None
         command: bytes | str = EXEC_ABORT
         if not transaction.broken:
             command = self._handler.prepare_transaction(
@@ -425,7 +428,8 @@ class RespConnection(asyncio.Protocol):
         Releases any watches that the command dropped. The reply is in the protocol version in force after the
         command; META's own replies have no metadata.
         """
-        meta_before, watches = self.client.meta, self.client.watches
+        meta_before = self.client.meta
+        watches = self.client.watches
         result = run_local(self.client, self._server, spec, args)
         if self.client.watches is not watches:
             self._forget_watches(watches)

@@ -82,11 +82,14 @@ def _encode_map(result: "dict[bytes | str, Result]", resp3: bool) -> bytes:
         return (b"~%d\r\n" if resp3 else b"*%d\r\n") % len(keys) + b"".join(keys)
     values = [encode(value, resp3) for value in result.values()]
     if not resp3:
-        head, pair = b"*%d\r\n" % (2 * len(keys)), b""
+        head = b"*%d\r\n" % (2 * len(keys))
+        pair = b""
     elif isinstance(first, float):
-        head, pair = b"*%d\r\n" % len(keys), b"*2\r\n"
+        head = b"*%d\r\n" % len(keys)
+        pair = b"*2\r\n"
     else:
-        head, pair = b"%%%d\r\n" % len(keys), b""
+        head = b"%%%d\r\n" % len(keys)
+        pair = b""
     return head + b"".join([pair + key + value for key, value in zip(keys, values, strict=True)])
 
 

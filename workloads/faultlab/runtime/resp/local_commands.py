@@ -77,7 +77,8 @@ def _discard(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Re
     """Answers DISCARD by dropping the open transaction and the watches, or with an error if none."""
     if client.transaction is None:
         return error_line("ERR DISCARD without MULTI")
-    client.transaction, client.watches = None, []
+    client.transaction = None
+    client.watches = []
     return "+OK"
 
 
@@ -132,7 +133,8 @@ def _acl(client: ClientState, _server: ServerInfo, args: list[bytes]) -> Result:
 
 def _hello(client: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
     """Answers HELLO with the server's details, after applying the protocol version, login and name."""
-    resp3, name = client.resp3, client.name
+    resp3 = client.resp3
+    name = client.name
     login: tuple[bytes, bytes] | None = None
     if len(args) > 1:
         if args[1] not in (b"2", b"3"):
@@ -161,7 +163,8 @@ def _hello(client: ClientState, server: ServerInfo, args: list[bytes]) -> Result
             return login_error
     elif server.access is not None and client.user is None:
         return _HELLO_NO_AUTH
-    client.resp3, client.name = resp3, name
+    client.resp3 = resp3
+    client.name = name
     return {
         "server": server.software.encode(),
         "version": server.version.encode(),

@@ -94,7 +94,8 @@ class RequestParser:
             if count is not None:
                 end = index + 1 + 2 * count
                 if end < len(lines):
-                    arguments, headers = lines[index + 2 : end : 2], lines[index + 1 : end : 2]
+                    arguments = lines[index + 2 : end : 2]
+                    headers = lines[index + 1 : end : 2]
                     if headers == [*map(_header_of, map(len, arguments))] or headers == [
                         b"$%d" % len(argument) for argument in arguments
                     ]:
@@ -148,13 +149,15 @@ class RequestParser:
         while self._refill_buffer():
             if self._missing:
                 if self._read_arguments():
-                    arguments, self._arguments = self._arguments, []
+                    arguments = self._arguments
+                    self._arguments = []
                     self._taken_bytes = 0
                     return arguments
             elif self._may_split and len(self._buffer) - self._offset <= self.max_request_bytes:
                 # At most once for each chunk, or a client that mixes all kinds would have it copied for each.
                 self._split(self._buffer[self._offset :])
-                self._buffer, self._offset = b"", 0
+                self._buffer = b""
+                self._offset = 0
                 return self.next()
             elif self._buffer[self._offset] == b"*"[0]:
                 self._read_count()
@@ -177,7 +180,8 @@ class RequestParser:
             self._needed = 1
             return True
         if not remaining:
-            self._buffer, self._offset = b"", 0
+            self._buffer = b""
+            self._offset = 0
         return False
 
     def _read_number(self, header_kind: str) -> int | None:

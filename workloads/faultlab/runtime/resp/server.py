@@ -123,6 +123,7 @@ class RespServer:
 
     def _flush(self) -> None:
         """Writes the pending replies of each connection that was marked since the last flush."""
-        dirty, self._dirty = self._dirty, []
+        dirty = self._dirty
+        self._dirty = []
         for connection in dirty:
             connection.flush()

@@ -246,7 +246,8 @@ class SimFiles:
 
         A power cut may undo the change until `sync_directory`.
         """
-        source, target = str(old), str(new)
+        source = str(old)
+        target = str(new)
         inode = self._names[target] = self._get_inode(source)
         del self._names[source]
         self._pending_names.append({target: inode, source: None})

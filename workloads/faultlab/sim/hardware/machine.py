@@ -127,7 +127,8 @@ class Machine(Generic[NodeT]):
     def resume(self) -> None:
         """Resumes the process, and delivers its queued inputs."""
         self.paused = False
-        backlog, self.backlog = self.backlog, []
+        backlog = self.backlog
+        self.backlog = []
         for process, action, args in backlog:
             process.enter(action, *args)
 
@@ -145,7 +146,8 @@ class Machine(Generic[NodeT]):
 
         With `power`, unsynced data may be lost too.
         """
-        process, self.process = self.process, None
+        process = self.process
+        self.process = None
         self.backlog.clear()
         if process is not None:
             process.ended = True

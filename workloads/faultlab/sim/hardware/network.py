@@ -102,7 +102,8 @@ class Network:
 
         A lost frame has no arrival time, and a duplicated frame has two.
         """
-        options, random = self._options, self._rng.random
+        options = self._options
+        random = self._rng.random
         if random() < (channel.loss or self.loss):
             return ()
         if random() < options.reorder:

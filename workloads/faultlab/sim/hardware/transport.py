@@ -147,7 +147,8 @@ class Transport:
 
     def _drop(self, link: SimLink, number: int, channel: int) -> None:
         """Records in the trace that the frame was dropped."""
-        source, target = link.process.machine.name, link.machine.name
+        source = link.process.machine.name
+        target = link.machine.name
         self._recorder.record_frame("dropped", source, target, number, channel, b"")
 
     def _arrive(

@@ -96,7 +96,8 @@ class ClientPool:
 
     def start(self) -> None:
         """Starts the idle clients at nearly the same time, so that they compete."""
-        idle, self._idle = self._idle, []
+        idle = self._idle
+        self._idle = []
         for client in idle:
             self.simulation.loop.after(
                 int(self._draw_pause_ns() * self._rng.random()), self._send_next, client
@@ -107,7 +108,8 @@ class ClientPool:
         reply or all members have answered. The observer also sees a reply that arrives after the client gave
         up.
         """
-        operation, observer = slot.operation, self.simulation.observer
+        operation = slot.operation
+        observer = self.simulation.observer
         operation.unanswered -= 1
         result, version = result if isinstance(result, Versioned) else (result, None)
         if not isinstance(result, str):
@@ -139,7 +141,8 @@ class ClientPool:
             self._idle.append(client)
             return
         self.operations += 1
-        simulation, behaviour = self.simulation, self._clients[client]
+        simulation = self.simulation
+        behaviour = self._clients[client]
         args = behaviour.draw(self._rng, self.operations, self._last.get(client))
         roles = simulation.system.commands[args[0].decode().upper()].roles
         candidates: list[str] = []

@@ -27,7 +27,9 @@ class FakeCalls:
     """Carries one process's calls over the simulated network, which may lose the call or its result."""
 
     def __init__(self, simulation: Simulation[Any], fakes: Mapping[str, Fake], caller: Process[Any]) -> None:
-        self._simulation, self._fakes, self._caller = simulation, fakes, caller
+        self._simulation = simulation
+        self._fakes = fakes
+        self._caller = caller
 
     def start(self, call: Call, done: Callable[[CallResult], None]) -> None:
         """Sends the call to its fake server; `done` gets the result or the server's error.

@@ -48,7 +48,9 @@ class Observer:
 
     def __init__(self, violated: Violated, reached: Reached, members: dict[str, str]) -> None:
         """Stores the callbacks. `members` maps the members' names to their roles."""
-        self.violated, self.reached, self.members = violated, reached, members
+        self.violated = violated
+        self.reached = reached
+        self.members = members
 
     def configured(self, settings: Any, rules: Mapping[str, str]) -> None:
         """Called first, with the run's settings and the rule that each faulty member breaks."""
@@ -98,7 +100,9 @@ class Watched:
     """Wraps a protocol and shows its input and output to the observer."""
 
     def __init__(self, protocol: Protocol, member: str, observer: Observer) -> None:
-        self._protocol, self._member, self._observer = protocol, member, observer
+        self._protocol = protocol
+        self._member = member
+        self._observer = observer
         self.tick = protocol.tick
 
     def step(self, message: Message) -> None:

@@ -151,7 +151,8 @@ def _recover(simulation: HostedSimulation, faults: Faults, pool: ClientPool) -> 
     simulation.recorder.record("phase", text="recovery")
     pool.limit = math.inf
     pool.start()
-    before, end = pool.successes, simulation.loop.now + simulation.options.recovery_ns
+    before = pool.successes
+    end = simulation.loop.now + simulation.options.recovery_ns
     step_ns = simulation.options.recovery_ns // 20
     while simulation.loop.now < end and pool.successes < before + 3 and simulation.violation is None:
         simulation.loop.run(simulation.loop.now + step_ns)
@@ -174,7 +175,8 @@ def _settle(simulation: HostedSimulation, pool: ClientPool) -> None:
     server_writes = simulation.count_server_writes()
     while simulation.violation is None:
         if (latest := simulation.count_server_writes()) != server_writes:
-            server_writes, simulation.last_write_ns = latest, simulation.loop.now
+            server_writes = latest
+            simulation.last_write_ns = simulation.loop.now
         quiet_at = simulation.last_write_ns + simulation.options.quiet_ns
         if simulation.loop.now >= quiet_at:
             simulation.observer.calm(simulation.get_final_states())
@@ -243,7 +245,8 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
     @classmethod
     def simulation(cls, settings: Mapping[str, Any] | None = None) -> SimulationSpec:
         """Returns the system's SIMULATION, with `settings` fixed in every seed."""
-        system, case_of = cls.simulated.system, partial(cls.of, settings=settings)
+        system = cls.simulated.system
+        case_of = partial(cls.of, settings=settings)
         return SimulationSpec(
             system.name, partial(_run_seed, case_of), case_of, cls, cls.simulated.marks, system.rules
         )

@@ -50,7 +50,8 @@ class _ObservedStorage(Storage):
 
     def __init__(self, simulation: "HostedSimulation", member: str, new_uuid: str) -> None:
         super().__init__(simulation.machines[member].files, _DATA / member, simulation.system, new_uuid)
-        self._simulation, self._member = simulation, member
+        self._simulation = simulation
+        self._member = member
         if self.uuid == new_uuid:
             simulation.observer.durable(member, self.state)
 
@@ -101,7 +102,8 @@ class HostedSimulation(Simulation[HostedNode]):
             drift=options.drift,
             disk_ns=options.disk_ns,
         )
-        self.system, self.options = system, options
+        self.system = system
+        self.options = options
         self.settings = system.parse_settings(options.settings, options.group)
         self._rules = options.member_rules | expand_rule(rule, options.names)
         self.roles: dict[str, str] = {}
@@ -152,7 +154,8 @@ class HostedSimulation(Simulation[HostedNode]):
         self.protocols[name] = self.system.roles.get(role, _IdleRole)(context, storage.state)
         protocol = Watched(self.protocols[name], name, self.observer)
         watch = _TracingWatch(role, process, self.recorder)
-        process.uuid, process.watch = storage.uuid, watch
+        process.uuid = storage.uuid
+        process.watch = watch
         host = Host(
             process,
             process.disk,

@@ -81,7 +81,8 @@ class Member(Witness):
         """Adopts the lie from the settings or else from the fault, and emits an event if it has changed."""
         lie = self._permanent_lie or self._switch.current()
         if lie != self._lie:
-            self._lie, self._lying_since = lie, self._ticks
+            self._lie = lie
+            self._lying_since = self._ticks
             if lie is None:
                 self.emit("StopsLying", "is honest again")
             else:

@@ -238,7 +238,9 @@ class Replica(ProtocolRole[DurableState]):
 
     def is_valid(self, statement: Signed) -> bool:
         """Returns whether a statement has a valid signature and, if it makes a claim, a valid proof."""
-        member, view, proof = statement.member, statement.view, statement.proof
+        member = statement.member
+        view = statement.view
+        proof = statement.proof
         if member not in self.members or view < 0:
             return False
         if not self.signer.verify(member, statement.content, statement.signature):

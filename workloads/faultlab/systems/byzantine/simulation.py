@@ -48,7 +48,8 @@ class Invariants(Observer):
     def configured(self, settings: Settings, rules: Mapping[str, str]) -> None:
         """Selects the liars, and works out how many honest COMMITs could lead to a decision."""
         del rules
-        self._liars, self._lie = settings.select_liars(tuple(self.members)), settings.lie
+        self._liars = settings.select_liars(tuple(self.members))
+        self._lie = settings.lie
         self._signed: dict[str, list[Signed]] = {name: [] for name in self.members}
         self._accepted: dict[int, bytes] = {}
         self._commits: dict[tuple[int, bytes], set[str]] = defaultdict(set)
@@ -131,7 +132,8 @@ class Invariants(Observer):
         Reports a violation if it contradicts the member's earlier statements, or prepares a rival to a value
         that may be decided.
         """
-        member, signed = statement.member, self._signed[statement.member]
+        member = statement.member
+        signed = self._signed[statement.member]
         for earlier in signed:
             if find_contradiction(earlier, statement):
                 self.violated(member, f"innocence: {member} is honest, and signed {earlier} and {statement}")

@@ -221,7 +221,8 @@ class Replica(ProtocolRole[m.DurableState]):
 
         They make one message. The rest follow in a later round.
         """
-        records, room = {}, MAX_BATCH_BYTES
+        records = {}
+        room = MAX_BATCH_BYTES
         for key in keys:
             if room > 0 and (owner, key) in self.table:
                 records[key] = self.row(owner, key).record
@@ -354,7 +355,8 @@ class Node(Replica):
         Only the fastest W or R have to answer it (4.5). With vector clocks, a write goes to one replica
         first. The operation fails at once if fewer than a quorum seem alive.
         """
-        settings, targets = self.settings, self.choose_targets(command.key)
+        settings = self.settings
+        targets = self.choose_targets(command.key)
         quorum = settings.read_quorum if command.reads else settings.write_quorum
         if self.rule == BrokenRule.SHORT_QUORUM:
             quorum = max(1, quorum - 1)

@@ -94,7 +94,9 @@ class Sampler:
         The sampler follows the smallest key, and gives up one that was not used for `FORGET_MS`.
         """
         if self.key is None or key < self.key or (key > self.key and now_ms - self._used_ms > FORGET_MS):
-            self.key, self._write, self._read = key, None, None
+            self.key = key
+            self._write = None
+            self._read = None
         if key == self.key:
             self._used_ms = now_ms
 
@@ -140,7 +142,8 @@ def _sample_request(answered: _AnsweredRequest | None, now_ms: int) -> RequestSa
     """Returns a request's age, outcome and each replica's reply, or None if it is absent or too old."""
     if answered is None or now_ms - answered.at_ms > FORGET_MS:
         return None
-    op, asked = answered.op, []
+    op = answered.op
+    asked = []
     for member, owner in op.targets.items():
         stored_since = not op.command.reads and member in op.stored
         asked.append(Asked(member, owner, answered.replies.get(member, "late" if stored_since else "none")))

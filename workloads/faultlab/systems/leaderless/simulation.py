@@ -131,7 +131,8 @@ class Invariants(Observer):
     def _check_read(self, reply: Reply, key: bytes, observed: KeyKnowledge) -> None:
         """Marks a read that is stale or goes back, and reports a violation if the settings rule that out."""
         written, read = reply.remembered
-        repair, subject = self._settings.read_repair, f"a read of {key.decode()} at {reply.member}"
+        repair = self._settings.read_repair
+        subject = f"a read of {key.decode()} at {reply.member}"
         if len(observed.values) > 1:
             self.reached("siblings")
         if missing := self._describe_missing(written, observed):

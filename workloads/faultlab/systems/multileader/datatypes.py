@@ -101,7 +101,8 @@ class Item:
                 start, stop = map(_parse_integer, args)
                 end = None if stop == -1 else stop + 1  # As in Redis, `stop` is included and -1 is the last.
                 return [*self._list_elements("list")[start:end]], None
-        register, values = self.register("value"), self._list_values()
+        register = self.register("value")
+        values = self._list_values()
         version = register.versions[-1].timestamp if register.versions else None
         if command == "MVGET":
             context = msgspec.json.encode(compute_clock(register)) if version else b""

@@ -175,7 +175,8 @@ class Site(ProtocolRole[m.DurableState]):
         """Sends a peer one batch of a stream's oldest unconfirmed writes, if any, and resets the resend
         timer.
         """
-        writes, room = [], MAX_BATCH_BYTES
+        writes = []
+        room = MAX_BATCH_BYTES
         for write in islice(self.outgoing[peer, stream], MAX_BATCH_WRITES):
             if room > 0:
                 writes.append(write)

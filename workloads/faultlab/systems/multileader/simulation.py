@@ -170,10 +170,8 @@ class Invariants(Observer):
     def _check_counter(self, item: Item) -> None:
         """Reports a counter above the increments requested or, with `merge`, below those acknowledged."""
         result: Any = item.read("GET", [])[0]
-        total, acknowledged = (
-            int(result or 0),
-            sum(reply.request[0] == b"INCR" for reply in self._acknowledged),
-        )
+        total = int(result or 0)
+        acknowledged = sum(reply.request[0] == b"INCR" for reply in self._acknowledged)
         if total > self._requested[b"INCR", b"counter"]:
             self.violated("", f"durability: the counter is {total}, which is more than was requested")
         elif total < acknowledged and self._settings.conflicts == "merge":
@@ -185,7 +183,9 @@ class Invariants(Observer):
 
     def _is_lost(self, write: Reply, item: Item) -> bool:
         """Returns whether the final item lacks an acknowledged write that nothing replaced or removed."""
-        command, key, value = write.request[0], write.request[1], write.request[-1]
+        command = write.request[0]
+        key = write.request[1]
+        value = write.request[-1]
         stored: Any
         match command:
             case b"RPUSH":

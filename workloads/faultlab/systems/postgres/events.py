@@ -78,13 +78,16 @@ class EventReporter:
         if server and server.lsn != self._checkpoint[0] and now >= self._checkpoint[1]:
             self._checkpoint = server.lsn, now + _CHECKPOINT_S
             self._emit("Position", f"is at byte {server.lsn} of its log", "checkpoint", index=server.lsn)
-        self._role, self._leader, self._fence = agent.role, agent.leader, agent.fence
+        self._role = agent.role
+        self._leader = agent.leader
+        self._fence = agent.fence
 
     def report_progress(self, now: float, progress: Progress) -> None:
         """Reports the server's progress if it has changed, at most twice a second."""
         snapshot = msgspec.to_builtins(progress)
         if snapshot != self.progress and now >= self._progress_due:
-            self.progress, self._progress_due = snapshot, now + _CHECKPOINT_S
+            self.progress = snapshot
+            self._progress_due = now + _CHECKPOINT_S
             facts = ReplicaState(picture=snapshot)
             self._emit(REPLICA_STATE, f"has {progress.writes} writes", "checkpoint", facts=facts)
 

@@ -45,7 +45,9 @@ class FailoverAgentMember:
         members = {member.name: member for member in config.members}
         if name not in members:
             raise ConfigError(f"{name} is not among the members: {', '.join(members)}")
-        self._config, self._address, self._listen = config, members[name], listen
+        self._config = config
+        self._address = members[name]
+        self._listen = listen
         self._state_file = Path(config.data_dir) / "keeper.json"
         try:
             settings = msgspec.convert(config.settings or {}, FailoverAgentSettings)
@@ -60,7 +62,8 @@ class FailoverAgentMember:
         self._call: asyncio.Task[Any] | None = None
         self._problem = ""
         self._reporter = EventReporter(self._agent, settings)
-        self.incarnation, self.events = self._reporter.incarnation, self._reporter.events
+        self.incarnation = self._reporter.incarnation
+        self.events = self._reporter.events
         self.proof = hmac.new(key, f"admin {config.cluster}".encode(), "sha256").hexdigest() if key else None
         self.actions: Mapping[str, Action] = {"/fenced": self._handle_fenced}
         self._transport = PeerTransport(

@@ -130,7 +130,8 @@ class FailoverAgent:
 
         `server` is None while it is down, and `empty` says that the member has no data at all.
         """
-        self._server, self._empty = server, empty
+        self._server = server
+        self._empty = empty
         peers = [report for report, at in self._heard.values() if now - at < MAX_REPORT_AGE_S]
         if self.role == "replica":
             return self._step_replica(now, peers)
@@ -161,16 +162,15 @@ class FailoverAgent:
         leaders = [peer for peer in peers if peer.role == "leader" and peer.kept.term >= self.durable.term]
         if leaders:
             leader = max(leaders, key=lambda peer: (peer.kept.term, peer.member))
-            self.durable, self.leader = (
-                DurableState(leader.kept.term, leader.member, (leader.member,)),
-                leader.member,
-            )
+            self.durable = DurableState(leader.kept.term, leader.member, (leader.member,))
+            self.leader = leader.member
             self._promise_support(leader)
             return self._follow(now, leader)
         for peer in peers:
             if peer.role == "candidate" and self._is_backing(self.durable, peer.member, peer.kept.term):
                 self._promise_support(peer)
-        server, lost = self._server, now - self._backed_at >= self._after_s
+        server = self._server
+        lost = now - self._backed_at >= self._after_s
         self._progress = (0, now)
         if lost:
             self.leader = None
@@ -223,7 +223,8 @@ class FailoverAgent:
         That is Detach, Follow, or Clone for a server that is empty, has diverged or is stuck.
         """
         assert leader.server is not None, "a leader without a server resigns"
-        server, history = self._server, leader.server.history
+        server = self._server
+        history = leader.server.history
         if server is None or server.lsn != self._progress[0] or server.lsn >= leader.server.lsn:
             self._progress = (server.lsn if server else 0, now)
         if server is None:
@@ -289,7 +290,9 @@ class FailoverAgent:
         terms += [epoch.term for epoch in server.history]
         terms += [peer.kept.term for peer in peers]
         self._promise(max(terms) + 1, self.name)
-        self.role, self.leader, self._echo = "candidate", None, None
+        self.role = "candidate"
+        self.leader = None
+        self._echo = None
         # Until it has won, this is only the time that it waits for votes.
         self.lease_until = now + self._lease_s
         self._won = self._build_next_history(server) if unopposed else None
@@ -309,7 +312,8 @@ class FailoverAgent:
             return None
         if not server.primary:
             return Promote(self._won)
-        self.role, self.leader = "leader", self.name
+        self.role = "leader"
+        self.leader = self.name
         self.durable = DurableState(self.durable.term, self.name, (self.name,))
         return None
 
@@ -335,8 +339,11 @@ class FailoverAgent:
 
     def _resign(self, now: float, reason: str) -> None:
         """Becomes a replica with no leader, lease or fence, and records the reason."""
-        self.role, self.leader, self.resigned_because = "replica", None, reason
-        self.lease_until, self._backed_at = -math.inf, now
+        self.role = "replica"
+        self.leader = None
+        self.resigned_because = reason
+        self.lease_until = -math.inf
+        self._backed_at = now
         self.fence = self._won = None
 
     @staticmethod

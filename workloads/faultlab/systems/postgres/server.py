@@ -155,7 +155,9 @@ class LocalServer:
 
     async def close(self) -> None:
         """Closes the agent's session with the server, if any. The server keeps running."""
-        session, self._session, self._idle_since = self._session, None, None
+        session = self._session
+        self._session = None
+        self._idle_since = None
         if session is not None:
             await session.close()
 

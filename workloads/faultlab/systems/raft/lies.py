@@ -22,7 +22,8 @@ class Equivocator:
     """Replaces the node's encoder while the lie lasts, so an honest member pays nothing per message."""
 
     def __init__(self, node: RaftNode, switch: LieSwitch) -> None:
-        self._node, self._switch = node, switch
+        self._node = node
+        self._switch = switch
 
     def advance_ticks(self, count: int) -> None:
         """Installs or removes the lying encoder according to the switch, and ticks the node."""

@@ -91,7 +91,8 @@ class RaftMember(MemberShell):
         core, store, self._storage, recovered = assemble(config, identity, self._files, rng, self._clock)
         self._replay_until = recovered.hard_state.commit
         self._reporter = EventReporter(member, self._clock, tick_s(config), secrets.token_hex(8))
-        self.incarnation, self.events = self._reporter.incarnation, self._reporter.events
+        self.incarnation = self._reporter.incarnation
+        self.events = self._reporter.events
         detail = (
             f"log of {len(recovered.entries)} entries behind a snapshot of {recovered.snapshot.index},"
             f" term {recovered.hard_state.term}"

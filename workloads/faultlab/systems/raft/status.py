@@ -33,7 +33,8 @@ def explain_not_ready(node: RaftNode, replay_until: int) -> str | None:
 
     `replay_until` is the commit index at start-up, which must have been applied again.
     """
-    core, applied = node.core, node.store.applied_index
+    core = node.core
+    applied = node.store.applied_index
     if applied < replay_until:
         return f"replaying the log: {applied} of {replay_until} entries applied"
     if not core.configuration.voters:

@@ -21,7 +21,8 @@ def make_unavailable_error(maps: MapCache, group: GroupId | None) -> str:
 
 def _explain_no_quorum(maps: MapCache, group: GroupId) -> str | None:
     """Returns a sentence if too many of the group's nodes are unreachable for a majority, or else None."""
-    members, unreachable = maps.members_of(group), maps.list_unreachable(group)
+    members = maps.members_of(group)
+    unreachable = maps.list_unreachable(group)
     needed = majority(len(members))
     if not unreachable or len(members) - len(unreachable) >= needed:
         return None

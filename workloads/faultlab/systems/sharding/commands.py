@@ -64,7 +64,9 @@ def _mark_cross_shard(prepare_command: _Prepare, single_key_length: int = 0) -> 
 def _prepare_range(args: list[bytes]) -> Prepared:
     """Encodes RANGE with its VALUES, STATS, LIMIT and CURSOR options, or returns an error line."""
     _, start, end, *options = args
-    limit, values, stats = DEFAULT_LIMIT, False, False
+    limit = DEFAULT_LIMIT
+    values = False
+    stats = False
     options.reverse()
     while options:
         match options.pop().upper():

@@ -66,6 +66,7 @@ class CutoverPause:
 
     def _resolve_waiting(self, reply: str) -> None:
         """Answers all held requests with the same reply, and empties the waiting list."""
-        waiting, self._waiting = self._waiting, []
+        waiting = self._waiting
+        self._waiting = []
         for slot in waiting:
             slot.resolve(reply, None, None)

@@ -80,7 +80,8 @@ class ShardMember(MemberShell):
             make_uuid=lambda: disks.make_disk_uuid(directory, random_uuid()),
         )
         emitter = EventEmitter(member, clock, secrets.token_hex(8))
-        self.incarnation, self.events = emitter.incarnation, emitter.events
+        self.incarnation = emitter.incarnation
+        self.events = emitter.events
         emitter.emit("Started", f"{emitter.node} started with {len(self._log.groups)} Raft groups", "detail")
         versions = {member: NODE_VERSION}
         self._transport = PeerTransport(

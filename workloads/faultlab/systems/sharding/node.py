@@ -111,7 +111,10 @@ class ShardNode:
         on_broken: Callable[[BaseException], None],
     ) -> None:
         """Starts the groups in the node's log. Raises StorageError or BadState if its data is damaged."""
-        self._config, self._name, self._host, self._emitter = config, name, host, emitter
+        self._config = config
+        self._name = name
+        self._host = host
+        self._emitter = emitter
         self._space = make_token_space(config.partitioning)
         self._rule = parse_rule(config.break_rule)
         self._tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
@@ -209,7 +212,8 @@ class ShardNode:
         Drops a payload for an unknown group or another member id, and raises ProtocolError if its sender is
         not `peer`.
         """
-        sender, to = peer, self._name
+        sender = peer
+        to = self._name
         if group == CONTROL:
             self.rejoin.on_message(peer, data)
         elif group == ADDRESSED:
@@ -267,7 +271,8 @@ class ShardNode:
         self._stopped = True
         self.router.stop()  # First, so that requests refused from now on are not retried.
         # Cleared first, or requests that are retried at once would wait again.
-        pauses, self.service.pauses = self.service.pauses, {}
+        pauses = self.service.pauses
+        self.service.pauses = {}
         for pause in pauses.values():
             pause.release()
         for member in self.groups.values():

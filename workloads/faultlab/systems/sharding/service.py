@@ -175,7 +175,8 @@ class AdmissionControl:
 
     def _measure(self, member: GroupMember, kind: Kind, command: bytes) -> None:
         """Records a sampled operation in the meter. Only few operations are sampled, so this may be slow."""
-        store, shard = member.store, member.shard
+        store = member.store
+        shard = member.shard
         assert isinstance(store, ShardStore)
         name = first_key(command)
         size = len(command)

@@ -35,7 +35,8 @@ def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> S
 
     Once the node has a shard map, adds the shards, nodes, moves and hot keys.
     """
-    directory, current = node.groups.get(DIRECTORY), node.maps.current
+    directory = node.groups.get(DIRECTORY)
+    current = node.maps.current
     core = None if directory is None else directory.node.core
     leader = node.router.leader_of(DIRECTORY)
     reason = explain_not_ready(node)
@@ -74,7 +75,9 @@ def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> S
 
 def _build_shard_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -> tuple[ShardStatus, ...]:
     """Returns each shard's nodes, leader, ranges, load, key count and costs, in order of shard id."""
-    rates, keys, leaders = loads.get_shard_rates(now_s), loads.get_key_counts(now_s), loads.get_leaders(now_s)
+    rates = loads.get_shard_rates(now_s)
+    keys = loads.get_key_counts(now_s)
+    leaders = loads.get_leaders(now_s)
     costs = loads.get_shard_costs(now_s)
     statuses: list[ShardStatus] = []
     for shard, placement in sorted(current.shards.items()):

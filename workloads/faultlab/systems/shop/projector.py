@@ -41,7 +41,8 @@ class Projector:
         The model depends on nothing but the events, so a replay rebuilds it. With a log, also reports the
         model's digest at intervals.
         """
-        member, order = self._member, delivery.envelope.order
+        member = self._member
+        order = delivery.envelope.order
         state = delivery.envelope.kind.removeprefix("order.")
         if member.settings.projection == "correct" or state not in ("cancelling", "cancelled"):
             self._apply(order.customer, order.id, state)
@@ -91,5 +92,6 @@ class Projector:
 
     async def _read_books(self, customer: str) -> tuple[dict[str, str], dict[str, int]]:
         """Returns the state of each of a customer's orders, and the number of mails sent for each."""
-        states, table = self.model.get(customer, {}), self._member.table
+        states = self.model.get(customer, {})
+        table = self._member.table
         return states, {order: table[order] for order in states if order in table}

@@ -160,7 +160,8 @@ def read_books(states: Mapping[str, FinalState], settings: Settings, customer: s
     """Returns what an audit would find, straight from the fake databases and the projector's table."""
     found: dict[str, Any] = {}
     for role in SERVICES:
-        service, database = get_service(role, settings), states[f"{role}-db-0"].fake
+        service = get_service(role, settings)
+        database = states[f"{role}-db-0"].fake
         assert database is not None
         entries = database.execute("audit", Transaction((service.entries,), {"customer": customer})).rows
         total = database.execute("audit", Transaction((service.total,), {"customer": customer})).rows
@@ -206,7 +207,8 @@ class Customer(Client):
                 return [b"ORDERS", *self._placed[-1]]
         if len(self._placed) > 1 and rng.random() < 0.3:
             return [b"CANCEL", *self._placed.pop(0)]
-        customer, item = rng.choice(_CUSTOMERS), rng.choice(_ITEMS)
+        customer = rng.choice(_CUSTOMERS)
+        item = rng.choice(_ITEMS)
         return f"ORDER {customer} o{number} {item} {rng.randint(1, 3)}".encode().split()
 
 

@@ -43,7 +43,9 @@ class Storefront:
     """Validates each command and answers it."""
 
     def __init__(self, member: Member, database: Database, transactions: Transactions) -> None:
-        self._member, self._database, self._transactions = member, database, transactions
+        self._member = member
+        self._database = database
+        self._transactions = transactions
         self._commands = {
             "ORDER": self._handle_order,
             "CANCEL": self._cancel,
@@ -85,7 +87,8 @@ class Storefront:
         They come from a random projector if there is a read model, or else from the database. The arguments
         after the customer's name are orders that she has placed and not yet seen.
         """
-        member, (customer, *unseen) = self._member, arguments
+        member = self._member
+        (customer, *unseen) = arguments
         if not member.settings.read_model:
             rows = await self._database.query(LATEST, customer=customer, limit=_LATEST_ORDERS)
             return msgspec.json.encode({row[0]: row[1] for row in reversed(rows)})
@@ -101,7 +104,8 @@ class Storefront:
         First waits until no member has had work for a while, as the databases share no snapshot. Returns
         `-TRYAGAIN` if that takes longer than `_AUDIT_WAIT_MS`.
         """
-        member, (customer,) = self._member, arguments
+        member = self._member
+        (customer,) = arguments
         deadline_ms = member.tasks.now_ms + _AUDIT_WAIT_MS
         while busy := await self._find_busy():
             if member.tasks.now_ms >= deadline_ms:

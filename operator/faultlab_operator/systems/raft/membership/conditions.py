@@ -49,7 +49,8 @@ def compute_membership_condition(cluster: RaftCluster, outcome: MembershipResult
 
     It is true only if exactly the desired members vote, none is being replaced, and no surplus pod is left.
     """
-    configuration, desired = outcome.configuration, list_desired_members(cluster)
+    configuration = outcome.configuration
+    desired = list_desired_members(cluster)
     if configuration is None:
         return False, STARTING, "no leader has reported the voters yet"
     if outcome.refusal is not None:

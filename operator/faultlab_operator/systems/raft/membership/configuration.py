@@ -82,7 +82,8 @@ def is_confirmed(views: Mapping[str, MemberView], desired: Iterable[str]) -> boo
     To leave that configuration, a majority of it must first have the joint one in its logs (thesis 4.3). So
     no other member can decide, whatever a cut-off leader believes. Pass fresh views.
     """
-    leader, members = find_current_leader(views), set(desired)
+    leader = find_current_leader(views)
+    members = set(desired)
     if (
         leader is None
         or leader.configuration is None

@@ -47,21 +47,25 @@ class _ClockHarness(Harness):
 
     def play(self, move: Move) -> None:
         """Lets a process work, send or receive, and checks the new event. Skips a receive with no message."""
-        member, clocks = move.member, self.clocks[move.member]
+        member = move.member
+        clocks = self.clocks[move.member]
         waiting = [pending for pending in self._in_flight if pending[0] == member]
         if move.kind == "work":
             clocks.tick()
-            event, action = self._record(member), "does some work"
+            event = self._record(member)
+            action = "does some work"
         elif move.kind == "send":
             carried = clocks.tick()
-            event, action = self._record(member), f"sends a message to {move.other}"
+            event = self._record(member)
+            action = f"sends a message to {move.other}"
             self._in_flight.append((move.other, event, carried))
         elif waiting:
             _, sent, carried = message = waiting[move.number % len(waiting)]
             self._in_flight.remove(message)
             clocks.receive(carried)
             self._pasts[member] |= sent.causes | {sent.name}
-            event, action = self._record(member), f"receives the message of {sent.name}"
+            event = self._record(member)
+            action = f"receives the message of {sent.name}"
             self.add_arrow(sent.stamp.host, member, self.format_time(sent.stamp))
         else:
             return
@@ -105,7 +109,8 @@ class LamportClocks(_ClockHarness):
             return
         causes = [earlier for earlier in self.events if earlier.name in event.causes]
         latest = max(causes, key=lambda cause: cause.stamp.lamport)
-        now, then = event.stamp.lamport, latest.stamp.lamport
+        now = event.stamp.lamport
+        then = latest.stamp.lamport
         if now <= then:
             description = f"{latest.name} led to {event.name}, but their times are {then} and {now}."
             self.report_violation(_CLOCK_CONDITION, description, event.stamp.host)

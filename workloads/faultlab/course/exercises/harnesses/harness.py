@@ -37,7 +37,9 @@ class Disaster(Exception):
 
     def __init__(self, invariant: Invariant, description: str, *culprits: str) -> None:
         super().__init__(description)
-        self.invariant, self.description, self.culprits = invariant, description, culprits
+        self.invariant = invariant
+        self.description = description
+        self.culprits = culprits
 
 
 class Harness:
@@ -116,7 +118,8 @@ class Harness:
             self._steps.append(
                 Step(at_ms=0, text=text, members=tuple(self.describe_members()), messages=tuple(self._arrows))
             )
-        self._arrows, self._consequences = [], []
+        self._arrows = []
+        self._consequences = []
         if self._disaster is not None:
             raise self._disaster
 

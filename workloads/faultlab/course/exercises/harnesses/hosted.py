@@ -23,7 +23,8 @@ class HostedHarness(NetworkHarness):
         self, forget: Callable[[], None], system: HostedSystem, group: Group, settings: Mapping[str, Any]
     ) -> None:
         super().__init__(forget)
-        self._system, self._group = system, group
+        self._system = system
+        self._group = group
         self._settings = system.settings(**settings)
         self._roles: dict[str, str] = {}
         for role in system.roles:

@@ -50,7 +50,8 @@ class _RaftHarness(NetworkHarness):
 
     def play(self, move: Move) -> None:
         """Plays one move: a member campaigns, asks for a vote, writes, replicates or crashes."""
-        name, core = move.member, self._cores[move.member]
+        name = move.member
+        core = self._cores[move.member]
         if move.kind == "stand":
             self._campaign(name, overtakes=bool(move.number))
         elif move.kind == "vote":
@@ -170,7 +171,8 @@ class _RaftHarness(NetworkHarness):
 
     def _replicate(self, leader: str, follower: str, entries: int) -> None:
         """Exchanges appends and replies in one step, until the follower has stored `entries` appends."""
-        stored, answer = 0, None
+        stored = 0
+        answer = None
         for _ in range(_MAX_EXCHANGES):
             appends = [
                 message for message in self.list_waiting(leader, follower) if isinstance(message, Append)
@@ -195,7 +197,9 @@ class _RaftHarness(NetworkHarness):
         """Does a core's pending work: stores its state and entries, queues its messages, and checks
         invariants.
         """
-        core, log, commit = self._cores[name], self._logs[name], len(self._committed)
+        core = self._cores[name]
+        log = self._logs[name]
+        commit = len(self._committed)
         while core.has_ready():
             if core.commit > core.last_index:
                 description = f"{name} commits entry {core.commit}, but its log ends at {core.last_index}."
@@ -281,7 +285,8 @@ class Commits(_RaftHarness):
         *rivals, third = rng.sample(_NAMES, 3)
         moves: list[Move] = []
         for round_number in range(4):
-            leader, rival = rivals[round_number % 2], rivals[1 - round_number % 2]
+            leader = rivals[round_number % 2]
+            rival = rivals[1 - round_number % 2]
             moves += [Move("stand", leader, number=1), Move("vote", leader, third)]
             moves += [Move("write", leader)] * rng.choice((0, 1, 1))
             if rng.random() < (0.2 if round_number < 2 else 0.9):

@@ -103,7 +103,8 @@ class TwoPhaseCommit(_ShopHarness):
     def play(self, move: Move) -> None:
         """Places Ann's order, or drops the coordinator's waiting message to one service."""
         if move.kind == "order":
-            (item, units), self._ordered = self._ORDERS[move.number], True
+            (item, units) = self._ORDERS[move.number]
+            self._ordered = True
             self.add_arrow(CLIENT, "orders", "order")
             self.add_arrow("orders", "coordinator", "begin")
             self.request(self.make_client(), "orders", "ORDER", "ann", "o1", item, str(units))
@@ -212,7 +213,8 @@ class IdempotentConsumer(_ShopHarness):
 
     def play(self, move: Move) -> None:
         """Delivers a charge or refund, again after a crash, and raises Disaster if the ledger is wrong."""
-        action, order = move.kind, move.member
+        action = move.kind
+        order = move.member
         if action == "refund" and (order, "charge") not in self._sent:
             return
         again = " again, as its sender got no confirmation" if (order, action) in self._sent else ""
@@ -222,7 +224,8 @@ class IdempotentConsumer(_ShopHarness):
         self._transactions_left = move.number or None
         self._consume(f"{action} {order}", f"The broker delivers “{action} {order}”{again}.")
         if self._is_down:
-            self._is_down, self._transactions_left = False, None
+            self._is_down = False
+            self._transactions_left = None
             self.servers["broker"].restart()  # As when it loses a consumer: it takes back what that held.
             self.forget()
             self.start("payments")

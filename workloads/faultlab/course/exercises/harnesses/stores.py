@@ -97,12 +97,11 @@ class QuorumReads(_ReplicaHarness):
         elif move.kind == "GET":
             self._read(move.member)
         else:
-            client, self.clock_us = self.make_client(), self.clock_us + 1
+            client = self.make_client()
+            self.clock_us = self.clock_us + 1
             value = [_VALUES[self.clock_us - 1]] if move.kind == "SET" else []
-            self._writes[client], self._written[self.clock_us] = (
-                self.clock_us,
-                value[0] if value else "deleted",
-            )
+            self._writes[client] = self.clock_us
+            self._written[self.clock_us] = value[0] if value else "deleted"
             request_text = f"set x to {value[0]}" if value else "delete x"
             self.add_arrow(CLIENT, move.member, request_text)
             self.request(client, move.member, move.kind, _KEY, *value)
@@ -239,8 +238,10 @@ class CausalDelivery(HostedHarness):
     def play(self, move: Move) -> None:
         """Writes a post that depends on all that its site shows, or delivers the oldest or newest batch."""
         if move.kind == "post":
-            post, causes = len(self._causes) + 1, set(self._visible[move.member])
-            self._causes[post], self.clock_us = causes, move.number
+            post = len(self._causes) + 1
+            causes = set(self._visible[move.member])
+            self._causes[post] = causes
+            self.clock_us = move.number
             self.request(self.make_client(), move.member, "SET", str(post), "text")
             reading = f"reads {_format_posts(causes)} and " if causes else ""
             self.end_step(f"Somebody at {move.member} {reading}writes post {post}.")

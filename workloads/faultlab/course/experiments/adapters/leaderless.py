@@ -56,7 +56,9 @@ class LeaderlessAdapter(HostedAdapter):
         """
         super().__init__(simulated, options, seed, trace)
         self.has_siblings = self.simulation.settings.versions == "vectorClocks"
-        self._keys, self._shows_clocks, self._substitute_role = keys, shows_clocks, substitute_role
+        self._keys = keys
+        self._shows_clocks = shows_clocks
+        self._substitute_role = substitute_role
         self._tracker = QuorumTracker()
 
     def create_protocol(self, role: str, context: MemberContext, durable: Any) -> Protocol:
@@ -69,7 +71,8 @@ class LeaderlessAdapter(HostedAdapter):
         if not self._keys:
             rows = self.simulation.protocols[name].table
             return Member(name=name, role="replica", caption=format_count(len(rows), "key"))
-        values, role = {}, "no copy"
+        values = {}
+        role = "no copy"
         for key in self._keys:
             if records := get_records(self.simulation, name, key):
                 values[key] = format_values(merge_records(records.values()).values)

@@ -38,7 +38,8 @@ class _WatchedAcceptor(Acceptor):
 
     def step(self, message: Message) -> None:
         """Handles a message, and notes a new promise or an acceptance that breaks one."""
-        before, promised = self.durable, self.promises.get(self.name, Promised())
+        before = self.durable
+        promised = self.promises.get(self.name, Promised())
         super().step(message)
         if isinstance(message, Prepare) and message.ballot >= max(before.ballot, promised.ballot):
             self.promises[self.name] = promised._replace(ballot=message.ballot)
@@ -79,7 +80,8 @@ class PaxosAdapter(HostedAdapter):
 
     def describe_member(self, name: str) -> Member:
         """Returns a member with its accepted or chosen value as the caption, or else its ballot."""
-        protocol, role = self.simulation.protocols[name], self.simulation.roles[name]
+        protocol = self.simulation.protocols[name]
+        role = self.simulation.roles[name]
         durable = protocol.durable
         if role == "acceptor" and durable.value is not None:
             return Member(name=name, role=role, caption=f"accepted {durable.value.decode()}", tone="main")

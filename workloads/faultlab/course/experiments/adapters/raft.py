@@ -109,7 +109,8 @@ class RaftAdapter(Adapter):
         """
         process = self.simulation.machines[name].process
         assert process is not None
-        node, role = process.node, get_role(process.node)
+        node = process.node
+        role = get_role(process.node)
         can_grow = self.simulation.options.spares > 0
         if can_grow and role == "follower" and not node.core.configuration.has_vote(process.id):
             role = "learner"

@@ -144,7 +144,8 @@ class ShardsAdapter(Adapter):
             self._requests[args[1]] += 1
         if words[0] == "SET":
             self._keys.add(args[1])
-        process, spec = self.simulation.machines[member].process, COMMANDS[words[0]]
+        process = self.simulation.machines[member].process
+        spec = COMMANDS[words[0]]
         if process is not None:
             node = process.node
             endpoint = ClientEndpoint(ScatterGather(member, node.router, node.maps, process), dict)
@@ -159,11 +160,13 @@ class ShardsAdapter(Adapter):
         """Returns a running node with the number of shards that it leads, and their keys or its load."""
         process = self.simulation.machines[name].process
         assert process is not None
-        led, keys = 0, 0
+        led = 0
+        keys = 0
         for shard in self._map.shards.values():
             group = process.node.groups.get(shard.group)
             if group is not None and group.is_leader:
-                led, keys = led + 1, keys + len(group.store)
+                led = led + 1
+                keys = keys + len(group.store)
         text = format_count(keys, "key")
         if self._settings.shows == "load":
             loads = self._load.nodes if self._load else {}
@@ -194,7 +197,8 @@ class ShardsAdapter(Adapter):
         """Returns sentences on moved shards, newly cached keys and a new directory leader since the last
         call.
         """
-        before, now = self._reported, self._map
+        before = self._reported
+        now = self._map
         self._reported = now
         sentences: list[str] = []
         for number, shard in now.shards.items():

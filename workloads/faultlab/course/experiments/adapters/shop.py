@@ -86,7 +86,8 @@ class ShopAdapter(HostedAdapter):
         """Returns what the databases hold for each customer; nothing until they are set up."""
         if not all(self._get_fake(f"{service}-db-0").installed for service in SERVICES):
             return []
-        states, settings = self.simulation.get_final_states(), self.simulation.settings
+        states = self.simulation.get_final_states()
+        settings = self.simulation.settings
         return [Audit(customer, read_books(states, settings, customer)) for customer in self.customers]
 
     def _get_fake(self, name: str) -> Any:

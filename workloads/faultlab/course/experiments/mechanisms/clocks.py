@@ -36,7 +36,8 @@ class SpaceTimeRecorder:
     """
 
     def __init__(self, kind: Literal["lamport", "vector"], names: Sequence[str]) -> None:
-        self._kind, self._names = kind, tuple(names)
+        self._kind = kind
+        self._names = tuple(names)
         self._clocks = {name: LogicalClocks(name) for name in names}
         self._events: list[ClockEvent] = []
         self._latest: dict[str, int] = {}

@@ -21,7 +21,8 @@ class LeaseTracker:
     """Follows the lease of the first leader, which a member forgets when it steps down."""
 
     def __init__(self, simulation: RaftSimulation, lasts_ns: int) -> None:
-        self._simulation, self._lasts_ns = simulation, lasts_ns
+        self._simulation = simulation
+        self._lasts_ns = lasts_ns
         self._holder = ""
         self._periods: dict[str, _Period] = {}
         """The holder's latest lease, and each follower's latest promise to the holder."""
@@ -49,7 +50,8 @@ class LeaseTracker:
         known = self._periods.get(self._holder)
         if process is None or period is None or (known and known.start_ns == period[0]):
             return
-        (start_ns, end_ns), clock = period, process.machine.clock
+        (start_ns, end_ns) = period
+        clock = process.machine.clock
         began_ns = self._simulation.loop.now - clock.to_simulation_ns(clock.monotonic_ns() - start_ns)
         self._periods[self._holder] = _Period(began_ns, start_ns, end_ns - start_ns)
 
@@ -73,10 +75,12 @@ class LeaseTracker:
 
     def _build_lane(self, name: str) -> Lane:
         """Returns a member's lease or promise, with the true time at which its clock lets it end."""
-        period, clock = self._periods[name], self._simulation.machines[name].clock
+        period = self._periods[name]
+        clock = self._simulation.machines[name].clock
         passed_ns = clock.monotonic_ns() - period.start_ns
         ends_ns = self._simulation.loop.now + clock.to_simulation_ns(period.length_ns - passed_ns)
-        is_running, is_holder = passed_ns < period.length_ns, name == self._holder
+        is_running = passed_ns < period.length_ns
+        is_holder = name == self._holder
         text = f"{period.length_ns // MS} ms on its clock: over"
         tone: Tone = "plain"
         if is_running:

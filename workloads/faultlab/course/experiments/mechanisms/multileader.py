@@ -48,7 +48,8 @@ def _get_item(site: Site, key: str) -> Item:
 
 def _build_copy_cell(site: Site, key: str) -> Cell:
     """Returns a cell with a site's value of a key, and the versions or per-site counts behind the value."""
-    item, text = _get_item(site, key), format_value_at(site, key)
+    item = _get_item(site, key)
+    text = format_value_at(site, key)
     if counts := item.registers.get("counter"):
         shares = [
             f"{format_values([count.versions[-1].value])} from {name.decode()}"

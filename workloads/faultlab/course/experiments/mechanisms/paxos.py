@@ -35,7 +35,8 @@ def build_paxos_panels(
         is_up = simulation.machines[name].process is not None
         states[name] = protocol.durable if is_up else simulation.get_final_states()[name].durable
     for name, protocol in simulation.protocols.items():
-        is_up, durable = simulation.machines[name].process is not None, states[name]
+        is_up = simulation.machines[name].process is not None
+        durable = states[name]
         if simulation.roles[name] == "acceptor":
             acceptors.append(_build_acceptor_row(name, durable, promises.get(name, Promised())))
         elif isinstance(protocol, Proposer) and is_up:
@@ -148,7 +149,8 @@ def _build_quorums(proposer: Proposer, acceptors: Mapping[str, DurableState]) ->
         if not later and accepted != ballot == durable.accepted:
             later = _REPLY_PENDING
         acceptances.append(Vote(member=acceptor, answer="yes" if accepted == ballot else "none", text=later))
-    name, number = proposer.name, format_ballot(ballot)
+    name = proposer.name
+    number = format_ballot(ballot)
     quorums = [Quorum(name=f"{name}, Promise {number}", needed=proposer.majority, votes=tuple(promises))]
     if proposer.proposed is not None:
         title = f"{name}, Accepted {number} ({_format_value(proposer.proposed)})"

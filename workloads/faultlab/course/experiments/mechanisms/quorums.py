@@ -75,13 +75,15 @@ class _TrackedNode(Node):
         self._latest.pop(kind, None)  # So that the two stay in the order in which they began.
         request = self._latest[kind] = _Request(self.name, operation)
         if operation.client is None:  # Too few replicas can be reached, so it has failed at once.
-            request.counted, request.failed = frozenset(), True
+            request.counted = frozenset()
+            request.failed = True
 
     def answer(self, op: Operation, error: str = "") -> None:
         """Answers the client, after recording who had responded by then and whether the request failed."""
         for request in self._latest.values():
             if request.operation is op and request.counted is None:
-                request.counted, request.failed = _get_responders(op), bool(error)
+                request.counted = _get_responders(op)
+                request.failed = bool(error)
         super().answer(op, error)
 
 
@@ -92,7 +94,8 @@ def _get_responders(operation: Operation) -> frozenset[str]:
 
 def _build_quorum(request: _Request) -> Quorum:
     """Returns a request's quorum for the panel: which replicas counted, came later or did not answer."""
-    operation, command = request.operation, request.operation.command
+    operation = request.operation
+    command = request.operation.command
     answered = _get_responders(operation)
     counted = answered if request.counted is None else request.counted
     votes: list[Vote] = []
@@ -117,7 +120,9 @@ def _build_quorum(request: _Request) -> Quorum:
 
 def _describe_overlap(settings: messages.Settings) -> str:
     """Returns sentences that give N, W and R, and say whether every read meets each acknowledged write."""
-    copies, writes, reads = settings.copies, settings.write_quorum, settings.read_quorum
+    copies = settings.copies
+    writes = settings.write_quorum
+    reads = settings.read_quorum
     numbers = f"Of N = {copies} copies, a write waits for W = {writes} and a read for R = {reads}."
     if settings.sloppy:
         return f"{numbers} Substitutes count, so a read may miss every member that took a write."
@@ -129,7 +134,8 @@ def _describe_overlap(settings: messages.Settings) -> str:
 
 def get_records(simulation: HostedSimulation, member: str, key: str) -> dict[str, Record]:
     """Returns what is on a member's disk, by owner: its own copy if it is one, and its hints for others."""
-    rows, encoded = simulation.get_final_states()[member].table, key.encode()
+    rows = simulation.get_final_states()[member].table
+    encoded = key.encode()
     owners = preference_list(encoded, tuple(simulation.machines))[: simulation.settings.copies]
     return {
         owner: rows.get((owner, encoded), messages.Row()).record

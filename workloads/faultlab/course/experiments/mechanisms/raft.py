@@ -82,7 +82,8 @@ def build_progress_tables(simulation: RaftSimulation) -> list[Table]:
     for process in simulation.list_processes():
         if process.node.core.role != "leader":
             continue
-        progress, next_indexes = process.node.core.progress, process.node.core.next_indexes
+        progress = process.node.core.progress
+        next_indexes = process.node.core.next_indexes
         peers = sorted(progress)
         tables.append(
             Table(
@@ -133,7 +134,8 @@ def get_role(node: RaftNode) -> str:
 
 def _build_member_row(process: Process[RaftNode], simulation: RaftSimulation) -> Row:
     """Returns a row with a member's role, term and vote, and its election timer or lease."""
-    core, name = process.node.core, process.machine.name
+    core = process.node.core
+    name = process.machine.name
     voted_for = "nobody" if core.vote is None else name_of(core.vote)
     if process.ended:
         return make_row(name, Cell(text="down", tone="bad"), str(core.term), voted_for, "")
@@ -159,7 +161,8 @@ def _build_member_row(process: Process[RaftNode], simulation: RaftSimulation) ->
 def _build_log(process: Process[RaftNode], describe: Callable[[messages.Entry], str]) -> Log:
     """Returns a member's log for the panel. For a member that is down, it has only the synced entries."""
     core = process.node.core
-    commit, last_shown = core.commit, core.synced_index if process.ended else core.last_index
+    commit = core.commit
+    last_shown = core.synced_index if process.ended else core.last_index
     entries = tuple(
         Entry(
             first=entry.index,
@@ -206,7 +209,8 @@ def _build_quorums(process: Process[RaftNode], everybody: Sequence[Process[RaftN
     A new leader shows both. The list is empty for a follower and for a process that has ended. A member of
     `everybody` that has voted or has the entry, but was not counted, gets a remark that says why.
     """
-    core, name = process.node.core, process.machine.name
+    core = process.node.core
+    name = process.machine.name
     if process.ended or core.role == "follower":
         return []
     if core.role == "preCandidate":

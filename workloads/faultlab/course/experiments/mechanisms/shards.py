@@ -35,7 +35,8 @@ def build_shard_panels(
     it, a node's load is the requests for the shards that it leads.
     """
     keys = {shard: _get_shard_keys(simulation, current_map, shard) for shard in current_map.shards}
-    shard_of, kind = current_map.make_shard_finder(), simulation.config.partitioning.type
+    shard_of = current_map.make_shard_finder()
+    kind = simulation.config.partitioning.type
     shard_requests: dict[ShardId, Counter[bytes]] = {shard: Counter() for shard in current_map.shards}
     for key, count in requests.items():
         shard_requests[shard_of(key)][key] = count
@@ -55,7 +56,8 @@ def list_nodes_by_slot(shard_map: ShardMap) -> list[str]:
 
 def _get_shard_keys(simulation: ShardsSimulation, shard_map: ShardMap, shard: ShardId) -> list[bytes]:
     """Returns the keys in the shard's fullest copy, even if its node is down."""
-    placed, copies = shard_map.shards[shard], []
+    placed = shard_map.shards[shard]
+    copies = []
     for process in filter(None, map(simulation.find_latest_process, placed.nodes)):
         member = process.node.groups.get(placed.group)
         if member is not None and isinstance(member.store, ShardStore):
@@ -66,7 +68,8 @@ def _get_shard_keys(simulation: ShardsSimulation, shard_map: ShardMap, shard: Sh
 def _build_ring(initial_map: ShardMap, current_map: ShardMap, keys: Sequence[bytes]) -> Ring:
     """Returns the hash ring with each arc's owner and the keys, and marks the arcs that have moved."""
     before, after = list_nodes_by_slot(initial_map), list_nodes_by_slot(current_map)
-    arcs, start = [], 0
+    arcs = []
+    start = 0
     for (old, new), run in groupby(zip(before, after, strict=True)):
         end = start + len(list(run))
         arcs.append(Arc(start=start / SLOTS, end=end / SLOTS, owner=new, moved=old != new))
@@ -93,7 +96,8 @@ def _build_shards_table(
     simulation: ShardsSimulation, current_map: ShardMap, keys: _Keys, requests: _Requests
 ) -> Table:
     """Returns a table with each shard's range, leader, keys and share of the latest requests."""
-    total, rows = sum(counts.total() for counts in requests.values()), []
+    total = sum(counts.total() for counts in requests.values())
+    rows = []
     for number, shard in current_map.shards.items():
         share = _build_share_cell(requests[number].total(), total)
         for key, count in requests[number].most_common(1):

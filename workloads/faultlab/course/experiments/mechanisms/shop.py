@@ -43,7 +43,8 @@ class ShopTracker:
 
     def __init__(self, simulation: HostedSimulation, show: Collection[str]) -> None:
         """`show` has the experiment's topics, which add the outbox and the inbox."""
-        self._simulation, self._show = simulation, show
+        self._simulation = simulation
+        self._show = show
         self._orders: list[str] = []
         self._votes: dict[str, dict[str, str | None]] = {}
         """The votes by transaction and voter: the refusal, or None for yes."""
@@ -229,7 +230,8 @@ class ShopTracker:
 
     def _build_vote(self, service: str, transaction: str) -> Vote:
         """Returns a service's vote on a transaction for the panel: yes, no with its reason, or none yet."""
-        votes, voter = self._votes[transaction], f"{service}-0"
+        votes = self._votes[transaction]
+        voter = f"{service}-0"
         if voter not in votes:
             return Vote(member=service, answer="none")
         if self._has_forgotten(transaction):

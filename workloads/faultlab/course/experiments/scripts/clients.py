@@ -81,15 +81,18 @@ class ScriptClients:
         """Records a request's result in `call` and in the history, unless the request has already ended."""
         if call.outcome != "invoke":
             return
-        invocation, error = call.invocation, None
+        invocation = call.invocation
+        error = None
         version: Any = None
         if isinstance(result, Versioned):
             result, version = result
         call.took_ns = self._loop.now - invocation.time
-        call.outcome, call.value = "ok", invocation.value
+        call.outcome = "ok"
+        call.value = invocation.value
         if isinstance(result, str) and result.startswith("-"):
             # A write that is not acknowledged may have reached some copies all the same.
-            call.outcome, error = "fail" if invocation.f in ("read", "query") else "info", result[1:]
+            call.outcome = "fail" if invocation.f in ("read", "query") else "info"
+            error = result[1:]
         elif invocation.f == "query":
             call.value, call.shards = result[0], (result[1]["asked"], result[1]["shards"])
         elif invocation.f == "incr":
@@ -99,5 +102,7 @@ class ScriptClients:
         completion = Event(
             invocation.process, call.outcome, invocation.f, invocation.key, call.value, self._loop.now
         )
-        completion.member, completion.error, completion.version = invocation.member, error, version
+        completion.member = invocation.member
+        completion.error = error
+        completion.version = version
         self.history.append(completion)

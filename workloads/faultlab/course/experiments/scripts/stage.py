@@ -251,22 +251,33 @@ class ScriptStage(Engine):
 
     def _send_request(self, action: s.Read | s.Write | s.Increment | s.Query) -> None:
         """Sends one client's request, waits for its outcome, and adds the steps that show it."""
-        client, member, key = action.client, self._get_member_name(action.at), action.key
+        client = action.client
+        member = self._get_member_name(action.at)
+        key = action.key
         note = ""
         match action:
             case s.Read():
-                call, label, verb, rest = self._clients.read(client, member, key), f"{key}?", "read", key
+                call = self._clients.read(client, member, key)
+                label = f"{key}?"
+                verb = "read"
+                rest = key
             case s.Write(value=value):
                 note = self._stamp_write(member, f"{key} = {value}")
                 call = self._clients.write(client, member, key, value)
-                label, verb, rest = f"{key} = {value}", "write", f"{key} = {value}"
+                label = f"{key} = {value}"
+                verb = "write"
+                rest = f"{key} = {value}"
             case s.Increment():
                 call = self._clients.send(client, member, key, Command(["INCR", key], "incr"))
-                label, verb, rest = f"{key} + 1", "add", f"1 to {key}"
+                label = f"{key} + 1"
+                verb = "add"
+                rest = f"1 to {key}"
             case s.Query():
                 command = Command(["COUNT", key, f"{key}~", "STATS"], "query")
                 call = self._clients.send(client, member, key, command)
-                label, verb, rest = "count", "count", f"the keys that begin with “{key}”"
+                label = "count"
+                verb = "count"
+                rest = f"the keys that begin with “{key}”"
         arrows = [Message(source=client, target=member, label=label)]
         self._story.show_client(client, "waits")
         self._story.begin_operation(client, f"{verb} {rest}".replace(" = ", "="))
@@ -346,13 +357,15 @@ class ScriptStage(Engine):
         if not running:
             raise ExperimentError("traffic needs a running member to go to")
         self.adapter.on_traffic_start()
-        calls, began_ns = [], self._loop.now
+        calls = []
+        began_ns = self._loop.now
         for number in range(traffic.requests):
             key = f"{traffic.prefix}{number % traffic.keys if traffic.keys else self._requests:03}"
             if traffic.hot_key and number % 4:
                 key = traffic.hot_key
             # The member changes every fourth request, so that each gets its share of the hot key.
-            member, self._requests = running[number // 4 % len(running)], self._requests + 1
+            member = running[number // 4 % len(running)]
+            self._requests = self._requests + 1
             if traffic.reads:
                 calls.append(self._clients.read(f"{TRAFFIC_CLIENTS} {self._requests}", member, key))
             else:

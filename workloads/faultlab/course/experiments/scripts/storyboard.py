@@ -34,7 +34,9 @@ class ScriptStoryboard:
     """The steps of one script. It also advances the simulation, so that it can stop between exchanges."""
 
     def __init__(self, experiment: Experiment, store: Adapter, take_snapshot: Callable[[], Snapshot]) -> None:
-        self._store, self._loop, self._take_snapshot = store, store.simulation.loop, take_snapshot
+        self._store = store
+        self._loop = store.simulation.loop
+        self._take_snapshot = take_snapshot
         self.steps: list[Step] = []
         self.operations: list[ShownOperation] = []
         self._clients: dict[str, Member] = {}
@@ -51,7 +53,8 @@ class ScriptStoryboard:
 
     def begin(self, action: Action) -> None:
         """Starts narrating the next action of the script, and forgets the messages not yet shown."""
-        self._action, self._exchanges = action, 0
+        self._action = action
+        self._exchanges = 0
         self._arrivals.clear()
 
     def add_arrival(self, arrow: Message, content: MessageContent) -> None:

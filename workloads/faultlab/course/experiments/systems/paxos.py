@@ -134,7 +134,8 @@ class PaxosStage(HostedStage):
 
     def take_snapshot(self) -> Snapshot:
         """Takes a snapshot without the cut links between members of one role, which exchange no messages."""
-        snapshot, roles = super().take_snapshot(), self.simulation.roles
+        snapshot = super().take_snapshot()
+        roles = self.simulation.roles
         cut = tuple(
             (source, target) for source, target in snapshot.cut if roles.get(source) != roles.get(target)
         )

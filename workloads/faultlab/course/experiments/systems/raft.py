@@ -168,13 +168,15 @@ class RaftStage(Stage):
         """Shows a background request if its outcome differs from the last, or is the first success after a
         fault.
         """
-        succeeds, kind = call.outcome == "ok", "read" if call.words[0] == "GET" else "write"
+        succeeds = call.outcome == "ok"
+        kind = "read" if call.words[0] == "GET" else "write"
         fault_changes = len([at_ns for at_ns in self.changes_ns if at_ns <= call.start_ns])
         is_first_success = succeeds and self.story.count_occurrence((call.client, fault_changes))
         if self._succeeds.get(call.client) == succeeds and not is_first_success:
             return
         self._succeeds[call.client] = succeeds
-        member, took_ms = call.targets[0], (self.simulation.loop.now - call.start_ns) / MS
+        member = call.targets[0]
+        took_ms = (self.simulation.loop.now - call.start_ns) / MS
         arrows = [Message(source=call.client, target=member, label=kind)]
         if call.member:
             arrows.append(Message(source=member, target=call.client, label="OK" if succeeds else "error"))
@@ -249,7 +251,9 @@ class RaftStage(Stage):
 
         After an election, opens a session if the scripts have numbered requests and none is open.
         """
-        member, term, text = event.member, event.term or 0, ""
+        member = event.member
+        term = event.term or 0
+        text = ""
         campaign = facts_of(event, Campaign)
         if self.fault_ns is not None:
             self._since_fault.append(event)
@@ -384,7 +388,8 @@ class RaftStage(Stage):
         if not nodes:
             return []
         store = max(nodes, key=lambda node: (node.store.applied_term, node.store.applied_index)).store
-        events, now = [], self.simulation.loop.now + 1
+        events = []
+        now = self.simulation.loop.now + 1
         for key in dict.fromkeys(operation.key for operation in operations if operation.f == "write"):
             value = decode_reply(store.value(str(key).encode()))
             events.append(Event("audit", "invoke", "read", key, None, now))

@@ -67,7 +67,8 @@ class _RingStore:
 
     def add_step(self, text: str, arrows: Iterable[Message] = ()) -> None:
         """Adds a step that shows the ring and the nodes as they are now."""
-        members, rows = [Member(name=_CLIENTS, role="client")], []
+        members = [Member(name=_CLIENTS, role="client")]
+        rows = []
         for name, position in self.points.items():
             stored = sorted(_hash(key) for key, holder in self.holders.items() if holder == name)
             caption = format_count(len(stored), "key")
@@ -93,7 +94,8 @@ class _RingStore:
 def run(table: Mapping[str, Any], seed: int) -> Run:
     """Writes the keys, lets a node join, and moves the keys that it now owns. Raises ExperimentError."""
     del seed
-    plan, store = experiment.decode(table, _Experiment), _RingStore()
+    plan = experiment.decode(table, _Experiment)
+    store = _RingStore()
     for position in plan.nodes:
         store.add_node(position)
     store.add_step(f"The ring has the positions 0 to {POSITIONS - 1}, and {len(plan.nodes)} nodes on it.")
@@ -109,7 +111,8 @@ def run(table: Mapping[str, Any], seed: int) -> Run:
     store.add_step(f"Clients write more keys, until there are {len(keys)}.", writes)
 
     before = store.list_owners()
-    joiner, successor = store.add_node(plan.joins_at), before[plan.joins_at]
+    joiner = store.add_node(plan.joins_at)
+    successor = before[plan.joins_at]
     store.add_step(
         f"{joiner} joins the ring at {plan.joins_at}. It takes the positions"
         f" {store.describe_range(joiner)} from {successor}, which still has their keys."

@@ -43,7 +43,8 @@ class Checkpoint(Generic[Root]):
         buffer = io.BytesIO()
         pickler = _Pickler(buffer)
         pickler.dump(root)
-        self._data, self._shared = buffer.getvalue(), pickler.shared
+        self._data = buffer.getvalue()
+        self._shared = pickler.shared
 
     def restore(self) -> Root:
         """Returns a new copy, which shares nothing mutable with the original or with other copies."""
@@ -179,8 +180,10 @@ def _create_file(content: tuple[bytes, bytes, tuple[Any, ...]], pending: list[An
     """Rebuilds a simulated file from its data, durable data, synced writes and pending writes."""
     data, durable, synced_writes = content
     file = Inode()
-    file.data, file.durable = bytearray(data), bytearray(durable)
-    file.pending, file.synced_writes = pending, list(synced_writes)
+    file.data = bytearray(data)
+    file.durable = bytearray(durable)
+    file.pending = pending
+    file.synced_writes = list(synced_writes)
     return file
 
 

@@ -50,7 +50,8 @@ class History:
     """All requests of one run."""
 
     def __init__(self, loop: Loop, model: str) -> None:
-        self._loop, self._model = loop, model
+        self._loop = loop
+        self._model = model
         self.calls: list[Call] = []
         self.result: Verdict = "valid"
         self._events: list[tuple[Any, ...]] = []
@@ -67,13 +68,16 @@ class History:
 
     def begin(self, call: Call) -> None:
         """Gives a request its number and start time, and records its invocation."""
-        call.number, call.start_ns = len(self.calls), self._loop.now
+        call.number = len(self.calls)
+        call.start_ns = self._loop.now
         self.calls.append(call)
         self._record(call, call.value)
 
     def end(self, call: Call, outcome: EventType, answer: str, value: Any) -> None:
         """Records how a request has ended. `answer` is for the student, and `value` for the checker."""
-        call.outcome, call.answer, call.end_ns = outcome, answer, self._loop.now
+        call.outcome = outcome
+        call.answer = answer
+        call.end_ns = self._loop.now
         if outcome == "ok" and call.f in ("read", "propose") and value is not None:
             self._values_read.update(value if isinstance(value, list) else [value])
         self._record(call, value)

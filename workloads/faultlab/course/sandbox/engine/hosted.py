@@ -28,7 +28,8 @@ class HostedPlayground(Playground):
 
     def on_success(self, call: Call, result: Result, term: int | None) -> Any:
         """Reports a reply to the observer, and then handles the result without its version."""
-        observer, request = self.simulation.observer, _encode_words(call)
+        observer = self.simulation.observer
+        request = _encode_words(call)
         answer, version = result if isinstance(result, Versioned) else (result, None)
         if not isinstance(answer, str):
             observer.answered(call.member, request, answer, call.observer_context)

@@ -52,7 +52,8 @@ class DelayingTransport(Transport):
     ) -> None:
         """`describe(channel, payload)` names a frame. `on_arrival(frame, lost)` follows its delivery."""
         super().__init__(simulation)
-        self._describe, self._on_arrival = describe, on_arrival
+        self._describe = describe
+        self._on_arrival = on_arrival
         self._held: dict[int, Frame] = {}
         self._last_dropped = 0
 
@@ -74,7 +75,8 @@ class DelayingTransport(Transport):
         In a flood, as after a long pause, routine ones are left out first.
         """
         positions: Counter[tuple[str, str]] = Counter()
-        flights, now_ns = [], self._loop.now
+        flights = []
+        now_ns = self._loop.now
         for frame in self._held.values():
             positions[frame.source, frame.target] += 1
             flights.append(
@@ -96,7 +98,9 @@ class DelayingTransport(Transport):
         self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: CarriedClocks
     ) -> None:
         """Puts a frame in flight for HOP_MS, where the simulator's transport would deliver it at once."""
-        source, target, now_ns = link.process.machine.name, link.machine.name, self._loop.now
+        source = link.process.machine.name
+        target = link.machine.name
+        now_ns = self._loop.now
         content = self._describe(channel, payload)
         frame = Frame(number, source, target, channel, payload, content, now_ns, now_ns + HOP_MS * MS)
         self._held[number] = frame

@@ -74,7 +74,9 @@ class NoteCollector:
             sentences[0] = sentences[0]._replace(text=f"Just before that, {sentences[0].text}")
         for at_ms, text, tone in sentences:
             notes.append(Note(position=position, at_ms=at_ms, text=text, tone=tone, minor=True))
-        self._action, self._arrivals, self._events = None, {}, []
+        self._action = None
+        self._arrivals = {}
+        self._events = []
         return notes
 
 

@@ -68,7 +68,8 @@ class QuorumPlayground(HostedPlayground):
         """
         if action.verb != "clock":
             return super().perform(action)
-        (name,), by_ms = action.members, action.number or 0
+        (name,) = action.members
+        by_ms = action.number or 0
         self.simulation.machines[name].clock.jump(by_ms * MS)
         return f"You set the clock of {name} {abs(by_ms)} ms {'back' if by_ms < 0 else 'ahead'}."
 

@@ -242,7 +242,8 @@ class RaftPlayground(Playground):
 
     def _on_role_changed(self, name: str, role: str, term: int) -> None:
         """Records a member's new role with a note, and detects when a healthy leader is deposed."""
-        before, self._roles[name] = self._roles.get(name), role
+        before = self._roles.get(name)
+        self._roles[name] = role
         if role == "leader":
             self._always_connected[name] = {
                 other for other in self.list_names() if not self.links.is_cut(name, other)
@@ -307,7 +308,8 @@ def _fold_earlier_columns(panel: Logs) -> Logs:
     columns = sorted({entry.first for entry in entries_of_all})
     if len(columns) <= _LATEST_COLUMNS + 1:
         return panel
-    first_shown, logs = columns[-_LATEST_COLUMNS], []
+    first_shown = columns[-_LATEST_COLUMNS]
+    logs = []
     for log in panel.logs:
         earlier = [entry for entry in log.entries if entry.first < first_shown]
         entries = list(log.entries[len(earlier) :])

@@ -154,7 +154,8 @@ class Session:
         if self.position == self.tape.end:
             self.act(Action("wait", number=ticks * TICK_MS))
             return
-        goal, limit = self.position, min(self.tape.end, self.position + ticks)
+        goal = self.position
+        limit = min(self.tape.end, self.position + ticks)
         while goal < limit and self.tape.get_action_after(goal) is TICK:
             goal += 1
         self.seek(max(goal, self.position + 1))
@@ -169,7 +170,8 @@ class Session:
         if not saved <= self.position <= position:
             self.playground.simulation.close()
             self.playground = self._checkpoints[saved].restore()
-            self.position, self._work = saved, 0
+            self.position = saved
+            self._work = 0
         while self.position < position:
             self._advance()
 
@@ -181,7 +183,8 @@ class Session:
 
     def _advance(self) -> None:
         """Applies the tape's next action, keeps its notes, and takes a checkpoint if enough work was done."""
-        action, loop = self.tape.get_action_after(self.position), self.playground.simulation.loop
+        action = self.tape.get_action_after(self.position)
+        loop = self.playground.simulation.loop
         steps_before = loop.steps
         self.playground.apply(action)
         self.position += 1

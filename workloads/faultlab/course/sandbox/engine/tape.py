@@ -51,8 +51,11 @@ class Tape:
         """Returns a copy that ends at `position`, which counts one for each action and for each 10 ms of
         waiting. A wait that spans the position is shortened.
         """
-        whole, tape = bisect_right(self._ends, position), Tape()
-        tape.actions, tape.texts, tape._ends = self.actions[:whole], self.texts[:whole], self._ends[:whole]
+        whole = bisect_right(self._ends, position)
+        tape = Tape()
+        tape.actions = self.actions[:whole]
+        tape.texts = self.texts[:whole]
+        tape._ends = self._ends[:whole]
         if position > tape.end:
             tape.append(Action("wait", number=(position - tape.end) * TICK_MS))
         return tape

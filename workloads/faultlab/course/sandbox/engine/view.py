@@ -22,7 +22,9 @@ def build_view(session: Session) -> View:
     """Returns all that the sandbox's page shows at the session's current position: the members, messages in
     flight, timers, available actions, requests and verdict.
     """
-    setup, playground, start = session.setup, session.playground, session.to_start()
+    setup = session.setup
+    playground = session.playground
+    start = session.to_start()
     verbs = [verb for verb in setup.verbs if verb in MEMBER_VERBS]
     return View(
         link=format_link(start),

@@ -172,7 +172,8 @@ class Client:
     def _wait_for_lock(self, locker: Locker, wait_s: float) -> Hold:
         """Waits for the lock, like `Locker.acquire`. Wake-ups are recorded as a separate operation that spans
         the wait, because they cost the servers work whatever the outcome."""
-        began, attempts_before = time.monotonic(), locker.attempts
+        began = time.monotonic()
+        attempts_before = locker.attempts
         try:
             return locker.acquire(self._config.backend, self._lease_s, wait_s)
         finally:

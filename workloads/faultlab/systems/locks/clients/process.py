@@ -51,7 +51,9 @@ class LockClientsProcess:
     ) -> None:
         """`dashboard`: the HOST:PORT that takes reports, if any. Raises ConfigError for an invalid
         configuration."""
-        self._config, self._listen, self._ports = config, listen, (admin_port, load_port)
+        self._config = config
+        self._listen = listen
+        self._ports = (admin_port, load_port)
         self._clock = SystemClock()
         self._started_at = self._clock.wall_time()
         self._guard = _parse_address("guard", config.guard)
@@ -115,7 +117,8 @@ class LockClientsProcess:
 
         environment = Environment(user_classes=[LockUser], catch_exceptions=False)
         for client in self._clients:
-            user, name = LockUser(environment, client), f"client {client.number}"
+            user = LockUser(environment, client)
+            name = f"client {client.number}"
             self._threads.append(
                 threading.Thread(target=self._run_user, args=(user,), name=name, daemon=True)
             )
@@ -161,7 +164,8 @@ class LockClientsProcess:
         """Returns the document served at `/status`: the counts and latencies of acquisitions, and which
         clients hold the lock now.
         """
-        config, recorder = self._config, self._recorder
+        config = self._config
+        recorder = self._recorder
         held = [(client.number, client.tenure) for client in self._clients]
         return LockersStatus(
             system="locks",
@@ -241,7 +245,8 @@ class LockClientsProcess:
 
     def load_status(self) -> LoadStatus:
         """Returns the phase and the counts of operations in the format of a load pod's status."""
-        recorder, totals = self._recorder, self._recorder.totals
+        recorder = self._recorder
+        totals = self._recorder.totals
         at_work = any(thread.is_alive() for thread in self._threads)
         phase = "running"
         if self._stopping.is_set():

@@ -110,7 +110,8 @@ class Recorder:
             since_ns = time.monotonic_ns() - 1_000_000_000
             ended = [outcome for at_ns, outcome in self.recent if at_ns >= since_ns]
         counts = {outcome: ended.count(outcome) for outcome in self.totals}
-        p50, p99 = self.percentile_ms(50), self.percentile_ms(99)
+        p50 = self.percentile_ms(50)
+        p99 = self.percentile_ms(99)
         return LoadWindow(len(ended), 0.0, counts["ok"], counts["fail"], counts["info"], p50, p99)
 
     def percentile_ms(self, percent: int) -> float | None:
@@ -153,7 +154,11 @@ class Attempt:
     def __init__(
         self, recorder: Recorder, client: int, process: int, f: str, value: Any, began_ns: int
     ) -> None:
-        self.client, self.process, self.f, self.value, self.began_ns = client, process, f, value, began_ns
+        self.client = client
+        self.process = process
+        self.f = f
+        self.value = value
+        self.began_ns = began_ns
         self._recorder = recorder
 
     def end(

@@ -99,7 +99,8 @@ class Reporter:
         Acknowledged calls leave the buffer, and the others stay for the next report.
         """
         with self._lock:
-            first_call, users = self._added - len(self._pending), self._users
+            first_call = self._added - len(self._pending)
+            users = self._users
             batch = list(itertools.islice(self._pending, MAX_CALLS_PER_REPORT))
             finished = not users and len(batch) == len(self._pending)
         now = self._clock()

@@ -345,7 +345,8 @@ class Guard(ProtocolRole[NoState]):
         if inside:
             section.counts = msgspec.structs.replace(section.counts, overlaps=counts.overlaps + 1)
             section.overlaps[name] = [tenure.name for tenure in inside]
-            first, left_ms = inside[-1].name, inside[-1].until_ms - now_ms
+            first = inside[-1].name
+            left_ms = inside[-1].until_ms - now_ms
             overlap = TwoHolders(lock, name, first)
             self._report(
                 OVERLAP,

@@ -51,7 +51,8 @@ class ObservingMaster(MasterRunner):  # type: ignore[misc]
         if self._incarnations.get(report.pod) != report.incarnation:
             self._incarnations[report.pod] = report.incarnation
             self._next_call[report.pod] = 0
-        backend, counted = self._backends[report.pod], self._next_call[report.pod]
+        backend = self._backends[report.pod]
+        counted = self._next_call[report.pod]
         for call in report.calls[max(0, counted - report.first_call) :]:
             error = self._counts.add(report.pod, backend, call, now_s)
             self.stats.log_request(backend, call.name, call.latency_ms, 0)
@@ -61,14 +62,16 @@ class ObservingMaster(MasterRunner):  # type: ignore[misc]
         worker = self.clients[report.pod]
         worker.state = STATE_STOPPED if report.finished else STATE_RUNNING
         worker.user_classes_count = {USER_CLASS: report.users}
-        worker.cpu_usage, worker.memory_usage = round(report.cpu_percent), report.memory_bytes
+        worker.cpu_usage = round(report.cpu_percent)
+        worker.memory_usage = report.memory_bytes
         self.update_states(now_s)
 
     def update_states(self, now_s: float) -> None:
         """Marks silent workers as missing, and derives the state of the whole test."""
         for worker in self.clients.running:
             if now_s - self._reported_at[worker.id] > MISSING_AFTER_S:
-                worker.state, worker.user_classes_count = STATE_MISSING, {}
+                worker.state = STATE_MISSING
+                worker.user_classes_count = {}
         states = {worker.state for worker in self.clients.all}
         if states == {STATE_INIT}:
             self.state = STATE_SPAWNING

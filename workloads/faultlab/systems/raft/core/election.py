@@ -151,7 +151,8 @@ class Election:
         state.events.append(CoreEvent(type="ElectionStarted", term=term, detail=kind))
         # A real campaign must sync the new term and this member's own vote before it asks for votes.
         outbox = state.messages if pre_vote else state.after_persist
-        log, transfer = state.log, kind == "transfer"
+        log = state.log
+        transfer = kind == "transfer"
         for peer in dict.fromkeys((*state.configuration.voters, *state.configuration.outgoing)):
             if peer != state.id:
                 outbox.append(

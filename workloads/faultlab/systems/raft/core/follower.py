@@ -24,7 +24,8 @@ def handle_append(state: State, append: Append) -> None:
     Raises BadState for an append that violates an invariant, unless a rule is broken on purpose.
     """
     log = state.log
-    prev, entries = append.prev_index, append.entries
+    prev = append.prev_index
+    entries = append.entries
     _check_shape(append)
     configurations = extract_configurations(entries)
     if not (log.matches(prev, append.prev_term) or _skips_log_matching(state, prev)):
@@ -75,7 +76,8 @@ def handle_heartbeat(state: State, heartbeat: Heartbeat) -> None:
 
 def _check_shape(append: Append) -> None:
     """Raises MalformedMessage unless the entries follow `prev_index` and are not from a future term."""
-    entries, prev = append.entries, append.prev_index
+    entries = append.entries
+    prev = append.prev_index
     if prev < 0 or (
         entries
         and (

@@ -55,7 +55,8 @@ class Lease:
         """
         if self._disabled:
             return
-        send_times, now = self._send_times_ns, self._state.clock_ns()
+        send_times = self._send_times_ns
+        now = self._state.clock_ns()
         while send_times and now - send_times[0] >= self._length_ns:
             send_times.popleft()
         send_times.append(now)

@@ -83,10 +83,12 @@ class RaftLog:
         """
         entries = _check_indexes(entries, snapshot)
         self.snapshot = self.previous_snapshot = snapshot
-        self.offset, self._offset_term = snapshot.index, snapshot.term
+        self.offset = snapshot.index
+        self._offset_term = snapshot.term
         if entries and entries[0].index <= snapshot.index:
             if _contains_snapshot_end(entries, snapshot):
-                self.offset, self._offset_term = entries[0].index, entries[0].term
+                self.offset = entries[0].index
+                self._offset_term = entries[0].term
                 entries = entries[1:]
             else:
                 entries = []
@@ -143,7 +145,8 @@ class RaftLog:
 
     def bytes_between(self, after: int, last: int) -> int:
         """Returns the payload bytes of the entries after `after` (or `offset`, if later) up to `last`."""
-        totals, offset = self._cumulative_bytes, self.offset
+        totals = self._cumulative_bytes
+        offset = self.offset
         return totals[last - offset] - totals[max(after - offset, 0)] if last > offset else 0
 
     def find_compaction_index(self, index: int, share: float) -> int:
@@ -200,7 +203,8 @@ class RaftLog:
         self._cumulative_bytes = list(accumulate(map(len, map(_data, rest)), initial=0))
         self._unsynced_batches.clear()
         self.snapshot = self.previous_snapshot = meta
-        self.offset, self._offset_term = meta.index, meta.term
+        self.offset = meta.index
+        self._offset_term = meta.term
         self.applied = self.commit = meta.index
         self.written = self.synced = meta.index
         self.last_index = meta.index + len(rest)
@@ -209,7 +213,8 @@ class RaftLog:
 
     def compact(self, meta: SnapshotMeta, keep_after: int) -> None:
         """Records the durable snapshot `meta`, and drops the entries up to `keep_after`."""
-        self.previous_snapshot, self.snapshot = self.snapshot, meta
+        self.previous_snapshot = self.snapshot
+        self.snapshot = meta
         self.history.compact(meta.index)
         self._drop_until(keep_after)
 

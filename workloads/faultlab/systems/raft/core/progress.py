@@ -175,9 +175,11 @@ class Progress:
         state: Literal["probe", "replicate", "snapshot"] = "replicate"
         in_flight = len(self._in_flight)
         if self.snapshot_sender is not None:
-            state, in_flight = "snapshot", self.snapshot_sender.in_flight
+            state = "snapshot"
+            in_flight = self.snapshot_sender.in_flight
         elif self.probing:
-            state, in_flight = "probe", int(self.paused)
+            state = "probe"
+            in_flight = int(self.paused)
         return PeerProgress(
             match_index=self.match,
             in_flight=in_flight,

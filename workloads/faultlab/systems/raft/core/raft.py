@@ -311,7 +311,9 @@ class Raft:
 
     def has_ready(self) -> bool:
         """Returns whether `ready` would return any work."""
-        state, log, roles = self._state, self._log, self._roles
+        state = self._state
+        log = self._log
+        roles = self._roles
         return bool(
             state.messages
             or state.after_persist
@@ -335,7 +337,9 @@ class Raft:
         First queues the appends and read rounds that are due. No work is returned twice: the entries count as
         written or applied from now on.
         """
-        state, log, previous = self._state, self._log, self._last_hard_state
+        state = self._state
+        log = self._log
+        previous = self._last_hard_state
         (self._roles.leadership or self._roles.follower_reads).flush()
         entries = log.take_unwritten()
         hard_state = None

@@ -50,8 +50,10 @@ class ReadRounds(Generic[_Read]):
         """Starts a round with all queued reads; `number` must increase."""
         self.number = number
         self.index = index
-        self._in_round, self._waiting = self._waiting, []
-        self.in_flight, self.can_start = bool(self._in_round), False
+        self._in_round = self._waiting
+        self._waiting = []
+        self.in_flight = bool(self._in_round)
+        self.can_start = False
 
     def confirm(self, number: int) -> list[_Read]:
         """Ends the round in flight and returns its reads, if its number is at most `number`; otherwise
@@ -59,14 +61,17 @@ class ReadRounds(Generic[_Read]):
         """
         if number < self.number or not self._in_round:
             return []
-        confirmed, self._in_round = self._in_round, []
-        self.in_flight, self.can_start = False, bool(self._waiting)
+        confirmed = self._in_round
+        self._in_round = []
+        self.in_flight = False
+        self.can_start = bool(self._waiting)
         return confirmed
 
     def abandon(self) -> list[_Read]:
         """Removes and returns all pending reads, both those of the round in flight and the queued ones."""
         abandoned = self._in_round + self._waiting
-        self._in_round, self._waiting = [], []
+        self._in_round = []
+        self._waiting = []
         self.in_flight = self.can_start = False
         return abandoned
 

@@ -139,7 +139,8 @@ class Leadership:
         Raises Busy during a leadership transfer, or if `max_uncommitted_bytes` would be exceeded.
         """
         self._transfer.raise_if_in_progress()
-        log, term = self._log, self._state.term
+        log = self._log
+        term = self._state.term
         uncommitted_bytes = log.bytes_after(log.commit)
         limit = self._state.config.max_uncommitted_bytes
         new_bytes = sum(map(len, payloads)) + ENTRY_OVERHEAD_BYTES * len(payloads)
@@ -208,7 +209,8 @@ class Leadership:
     @property
     def log_versions(self) -> dict[NodeId, int | None]:
         """Each peer's log format version; None if not announced, or silent for an election timeout."""
-        now, limit = self._now, self._state.config.election_ticks
+        now = self._now
+        limit = self._state.config.election_ticks
         return {
             node: peer.log_version if now - peer.last_contact < limit else None
             for node, peer in self.peers.items()
@@ -290,7 +292,8 @@ class Leadership:
         """Advances the commit index to the last entry that a majority has synced, if it is of this term
         (5.4.2).
         """
-        log, state = self._log, self._state
+        log = self._log
+        state = self._state
         rule = state.config.break_rule
         index = (
             log.synced
@@ -355,7 +358,9 @@ class Leadership:
     def is_restoring_follower(self) -> bool:
         """Whether a responsive follower is receiving a snapshot, or lacks entries that the latest snapshot
         covers and the next compaction may drop."""
-        log, now, config = self._log, self._now, self._state.config
+        log = self._log
+        now = self._now
+        config = self._state.config
         for peer in self.peers.values():
             if peer.snapshot_sender is not None:
                 if peer.snapshot_sender.is_responsive:
@@ -392,13 +397,15 @@ class Leadership:
         """Appends the configuration that ends joint consensus, once the joint one is committed and no
         leadership transfer is in progress (thesis, 4.3).
         """
-        state, history = self._state, self._log.history
+        state = self._state
+        history = self._log.history
         if history.latest_index <= self._log.commit and self._transfer.to is None:
             self._append_configuration(state.configuration.leave_joint())
 
     def _append_configuration(self, configuration: Configuration) -> int:
         """Appends a configuration entry, puts the configuration into effect, and returns its index."""
-        log, state = self._log, self._state
+        log = self._log
+        state = self._state
         index = log.last_index + 1
         data = encode_configuration(configuration)
         log.append([Entry(index, state.term, data, EntryKind.CONFIGURATION)])
@@ -412,7 +419,8 @@ class Leadership:
 
         Until then the commit index may be stale (6.4).
         """
-        log, state = self._log, self._state
+        log = self._log
+        state = self._state
         return log.term(log.commit) == state.term or state.config.break_rule == "readBeforeOwnTerm"
 
     def _can_start_round(self) -> bool:
@@ -445,7 +453,8 @@ class Leadership:
 
     def _send_heartbeats(self, peers: Iterable[Progress]) -> None:
         """Starts a new heartbeat round, and sends its heartbeat to `peers`."""
-        state, commit = self._state, self._log.commit
+        state = self._state
+        commit = self._log.commit
         self._heartbeat_round += 1
         self._lease.record_heartbeat(self._heartbeat_round)
         for peer in peers:
@@ -464,7 +473,8 @@ class Leadership:
         """Sends the follower the entries that it lacks, as flow control allows, or the snapshot if they are
         compacted. Sends an empty append if the follower has stalled and no entries were sent.
         """
-        config, log = self._state.config, self._log
+        config = self._state.config
+        log = self._log
         while peer.next <= log.last_index and peer.next > log.offset and peer.can_send(config, log):
             first = peer.next
             entries = log.slice(first, config.max_entries_bytes_per_message)
@@ -479,7 +489,8 @@ class Leadership:
 
     def _send_append(self, peer: Progress, prev: int, entries: list[Entry]) -> None:
         """Queues an Append for the peer with the entries that follow index `prev`."""
-        state, log = self._state, self._log
+        state = self._state
+        log = self._log
         state.messages.append(
             Append(
                 state.id,
@@ -498,7 +509,8 @@ class Leadership:
         transfer has begun. Starts the transfer if necessary. Does nothing if the log does not continue the
         latest snapshot.
         """
-        state, log = self._state, self._log
+        state = self._state
+        log = self._log
         if log.snapshot.index < log.offset:
             return  # The log does not continue the snapshot, so the host must take a new one.
         sender = peer.snapshot_sender

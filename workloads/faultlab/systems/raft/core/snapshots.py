@@ -89,7 +89,8 @@ class SnapshotSender:
 
     def _take_chunk(self) -> tuple[int, int]:
         """Returns the offset and length of the next chunk, and counts the chunk as sent."""
-        offset, length = self.sent, min(self._chunk_bytes, self.meta.size - self.sent)
+        offset = self.sent
+        length = min(self._chunk_bytes, self.meta.size - self.sent)
         self.sent += length
         return offset, length
 
@@ -158,7 +159,9 @@ class SnapshotReceiver:
         After the last chunk, installs the snapshot if it is intact. A snapshot that the log already covers is
         committed and acknowledged at once. Raises MalformedMessage for an impossible range, index or term.
         """
-        state, log, meta = self._state, self._state.log, message.meta
+        state = self._state
+        log = self._state.log
+        meta = message.meta
         end = message.offset + len(message.data)
         if not 0 <= message.offset <= end <= meta.size or meta.index < 1 or meta.term > message.term:
             raise MalformedMessage(
@@ -217,7 +220,9 @@ class SnapshotReceiver:
         """Discards a snapshot whose checksum is wrong, emits SnapshotRefused, and asks the leader to start
         again unless chunks are now being ignored. The next chunk at offset 0 starts a new file.
         """
-        state, meta, checksum = self._state, message.meta, self._checksum
+        state = self._state
+        meta = message.meta
+        checksum = self._checksum
         self._restart(self._failures + 1)
         self.refused += 1
         if not self._chunks_to_ignore:

@@ -90,14 +90,16 @@ class Transfer:
         priorities = state.config.priorities
         if not priorities or self.to is not None or now < self._cooldown_until:
             return None
-        best_priority, target = priorities.get(name_of(state.id), 0), None
+        best_priority = priorities.get(name_of(state.id), 0)
+        target = None
         for node in state.configuration.voters:
             peer = peers.get(node)
             if peer is None or peer.match < state.log.commit or not peer.is_active(now, state.config):
                 continue
             priority = priorities.get(name_of(node), 0)
             if priority > best_priority:
-                best_priority, target = priority, node
+                best_priority = priority
+                target = node
         if target is not None:
             self._cooldown_until = now + TRANSFER_COOLDOWN_TIMEOUTS * state.config.election_ticks
         return target

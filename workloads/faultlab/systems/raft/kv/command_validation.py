@@ -23,7 +23,8 @@ _FAST_DECODERS: dict[bytes, msgspec.msgpack.Decoder[Any]] = {
 }
 """Frequent commands by encoding prefix. msgspec checks their arguments six times faster."""
 
-_FIXED_ARRAY_END, _ARRAY_16 = 0xA0, 0xDC
+_FIXED_ARRAY_END = 0xA0
+_ARRAY_16 = 0xDC
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode
@@ -118,7 +119,8 @@ def _is_valid_exec(args: list[Any]) -> bool:
     if len(args) != 3 or args[2] != UNSTAMPED or type(args[0]) is not list or type(args[1]) is not list:
         return False
     watched, commands, _ = args
-    keys, indexes = watched[::2], watched[1::2]
+    keys = watched[::2]
+    indexes = watched[1::2]
     return (
         len(keys) == len(indexes)
         and (not keys or are_keys(keys))
@@ -127,7 +129,8 @@ def _is_valid_exec(args: list[Any]) -> bool:
     )
 
 
-_REQ, _EXEC = int(Op.REQ), int(Op.EXEC)
+_REQ = int(Op.REQ)
+_EXEC = int(Op.EXEC)
 
 _STORE_OPS: dict[int, tuple[int, Callable[[list[Any]], bool]]] = {
     Op.SESSION_OPEN: (1, _is_valid_session_open),

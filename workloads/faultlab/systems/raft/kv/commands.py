@@ -48,7 +48,9 @@ _INT64_DIGITS = 20
 _decode = msgspec.msgpack.Decoder(list).decode
 _ZERO = b"0"[0]
 
-_SESSION_OPEN, _SESSION_CLOSE, _REQ = int(Op.SESSION_OPEN), int(Op.SESSION_CLOSE), int(Op.REQ)
+_SESSION_OPEN = int(Op.SESSION_OPEN)
+_SESSION_CLOSE = int(Op.SESSION_CLOSE)
+_REQ = int(Op.REQ)
 
 _STAMP = struct.Struct(">Q")
 _UNSTAMPED_BYTES = len(_encode(UNSTAMPED))
@@ -129,7 +131,8 @@ def _prepare_req(args: list[bytes], transaction: bytes | None = None) -> Prepare
 
     A given `transaction` is already encoded, and is used as the wrapped command.
     """
-    session, number = _parse_positive(args[1]), _parse_positive(args[2])
+    session = _parse_positive(args[1])
+    number = _parse_positive(args[2])
     if session is None:
         return _NO_SESSION_ID
     if number is None:

@@ -71,7 +71,8 @@ class LogDigest:
 
     def _fold(self) -> bytes:
         """Returns the hash of the previous digest and the pending entries, without changing any state."""
-        pending, terms = self._pending, self._terms
+        pending = self._pending
+        terms = self._terms
         return _blake2b(
             b"".join(
                 [

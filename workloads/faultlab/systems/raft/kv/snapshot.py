@@ -45,7 +45,15 @@ SLICE_BYTES = 256 * 1024
 MAX_FRAME_BYTES = 16 * 1024 * 1024
 """A sanity limit, far above the size of a frame with the largest value or session."""
 
-_HEAD, _VALUES, _MORE, _SESSIONS, _DEADLINES, _WATCHED, _COLLECTION, _RECORD, _END = 0, 1, 2, 3, 4, 5, 6, 7, 9
+_HEAD = 0
+_VALUES = 1
+_MORE = 2
+_SESSIONS = 3
+_DEADLINES = 4
+_WATCHED = 5
+_COLLECTION = 6
+_RECORD = 7
+_END = 9
 _LOG_VERSIONS = range(1, LOG_VERSION + 1)
 _LENGTH = struct.Struct("<I")
 _ITEM_OVERHEAD_BYTES = 8
@@ -160,7 +168,8 @@ def _iter_value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[An
         elif isinstance(value, Collection):
             if len(frame) > 1:
                 yield frame
-            frame, size = [_VALUES], 0
+            frame = [_VALUES]
+            size = 0
             yield from _iter_collection_frames(key, value)
         else:
             assert isinstance(value, ListValue)
@@ -169,14 +178,16 @@ def _iter_value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[An
                 yield [*frame, key, values] if frame[0] == _VALUES else [_MORE, *values]
                 frame = [_MORE]
             if full:
-                frame, size = [_VALUES], 0
+                frame = [_VALUES]
+                size = 0
                 yield [_MORE, *rest]
             else:
                 frame += (key, rest)
                 size += len(key) + size_of(rest)
         if size >= SLICE_BYTES:
             yield frame
-            frame, size = [_VALUES], 0
+            frame = [_VALUES]
+            size = 0
     if len(frame) > 1:
         yield frame
 
@@ -190,7 +201,8 @@ def _iter_collection_frames(key: bytes, value: Collection) -> Iterator[list[Any]
         size += size_of_item(member, payload)
         if size >= SLICE_BYTES:
             yield frame
-            frame, size = [_COLLECTION, value.kind, key], 0
+            frame = [_COLLECTION, value.kind, key]
+            size = 0
     if len(frame) > 3:
         yield frame
 
@@ -220,7 +232,8 @@ def _iter_session_frames(sessions: Sequence[Session]) -> Iterator[list[Any]]:
         size += session.kept_bytes + _ITEM_OVERHEAD_BYTES
         if size >= SLICE_BYTES:
             yield frame
-            frame, size = [_SESSIONS], 0
+            frame = [_SESSIONS]
+            size = 0
     if len(frame) > 1:
         yield frame
 
@@ -234,7 +247,8 @@ def _iter_numbered_frames(kind: int, keys: Iterable[tuple[bytes, Sequence[int]]]
         size += len(key) + _ITEM_OVERHEAD_BYTES
         if size >= SLICE_BYTES:
             yield frame
-            frame, size = [kind], 0
+            frame = [kind]
+            size = 0
     if len(frame) > 1:
         yield frame
 
@@ -251,7 +265,8 @@ def _decode_frames(chunks: Iterable[bytes]) -> Iterator[list[Any]]:
                 continue
             if buffer[: len(MAGIC)] != MAGIC:
                 raise BadState("these bytes are not a snapshot of the key-value store")
-            saw_magic, offset = True, len(MAGIC)
+            saw_magic = True
+            offset = len(MAGIC)
         while len(buffer) - offset >= _LENGTH.size:
             (length,) = _LENGTH.unpack_from(buffer, offset)
             if length > MAX_FRAME_BYTES:
@@ -322,7 +337,8 @@ def _load_collection(data: Data, frame: list[Any]) -> None:
 
 def _load_deadlines(data: Data, expires: dict[bytes, int], frame: list[Any]) -> None:
     """Adds a frame's deadlines to `expires`; raises BadState if malformed or if a key is missing."""
-    keys, deadlines = frame[1::2], frame[2::2]
+    keys = frame[1::2]
+    deadlines = frame[2::2]
     well_formed = len(keys) == len(deadlines) and all(type(deadline) is int for deadline in deadlines)
     if not well_formed or not all(type(key) is bytes and key in data for key in keys):
         raise BadState("the snapshot has deadlines of keys that are not there; it is damaged")

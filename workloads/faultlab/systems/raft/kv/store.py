@@ -106,7 +106,8 @@ class KeyValueStore:
 
         Entries must come in order, each once.
         """
-        index, data = entry.index, entry.data
+        index = entry.index
+        data = entry.data
         assert index == self.applied_index + 1, f"entry {index} applied after {self.applied_index}"
         self.applied_index = index
         self.applied_term = term = entry.term
@@ -218,7 +219,8 @@ class KeyValueStore:
 
         Marks the watched keys that it wrote, even with an unchanged value; an error reply marks none.
         """
-        data, watched = self._data, self._watched
+        data = self._data
+        watched = self._watched
         keys = [key for key in args[row.keys] if key in watched]
         before = [(data.get(key), data.expires.get(key)) for key in keys]
         result = row.run(data, args)

@@ -80,7 +80,9 @@ class WatchedKeys:
 
 def read_watches(fields: Sequence[object]) -> dict[bytes, tuple[int, int]]:
     """Parses a snapshot's flat list of (key, watchers, index); raises BadState."""
-    keys, watchers, indexes = fields[::3], fields[1::3], fields[2::3]
+    keys = fields[::3]
+    watchers = fields[1::3]
+    indexes = fields[2::3]
     if len(keys) != len(indexes):
         raise BadState("the snapshot has watched keys without their numbers; it is damaged")
     watches: dict[bytes, tuple[int, int]] = {}

@@ -71,7 +71,8 @@ class MembershipChanger:
         if self._goal is None and not self._cooldown_until_s:
             return
         if self._core.role != "leader":
-            self._goal, self._cooldown_until_s = None, 0.0
+            self._goal = None
+            self._cooldown_until_s = 0.0
         elif self._goal is not None:
             self.set_goal(self._goal)
 
@@ -96,7 +97,8 @@ class MembershipChanger:
     def _take_step(self, goal: Goal) -> Step:
         """Plans the next step towards the goal, carries it out, and returns what the change is
         waiting for."""
-        core, outdated = self._core, self._gate.outdated
+        core = self._core
+        outdated = self._gate.outdated
         step = plan_next_step(
             goal,
             core.configuration,

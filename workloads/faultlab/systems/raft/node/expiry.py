@@ -42,7 +42,8 @@ class ExpiryTicker:
 
     def record_proposed(self, index: int, term: int) -> None:
         """Records the log position of the command that `make_tick_if_due` returned."""
-        self._index, self._term = index, term
+        self._index = index
+        self._term = term
 
     @property
     def pending_index(self) -> int:

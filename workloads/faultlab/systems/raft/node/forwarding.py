@@ -104,7 +104,8 @@ class Forwarder:
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
             raise ProtocolError(f"malformed answers: {error}") from error
         for reply in replies:
-            request_id, term = reply.request_id, reply.term
+            request_id = reply.request_id
+            term = reply.term
             if not is_result(reply.result):
                 raise ProtocolError(f"the answer to request {request_id} is not a valid reply")
             waiting = self._outstanding.get(request_id)

@@ -98,7 +98,8 @@ class LockWaiters:
 
         The reply is the applied index followed by the expired entries that were passed over.
         """
-        waiters, expired = self._queues[name], list[bytes]()
+        waiters = self._queues[name]
+        expired = list[bytes]()
         for entry in islice(self._store.members(name), MAX_EXPIRED):
             if self._store.value(name + b":" + entry) is not None:
                 if entry in waiters:

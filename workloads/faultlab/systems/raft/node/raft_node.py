@@ -125,11 +125,15 @@ class RaftNode:
         self.core = core
         self.store = store
         member = name_of(member_id)
-        self._member, self.member_id = member, member_id
+        self._member = member
+        self.member_id = member_id
         self._stale_reads = config.reads == "stale"
         self._acks_before_sync = config.break_rule == "ackBeforeSync"
-        self._scheduler, self._storage, self._disk = host.scheduler, host.storage, host.disk
-        self._peers, self._links = host.peers, host.peers.links
+        self._scheduler = host.scheduler
+        self._storage = host.storage
+        self._disk = host.disk
+        self._peers = host.peers
+        self._links = host.peers.links
         self._wall_ms = host.clock.wall_ms
         self._reporter = reporter
         self._on_broken = on_broken
@@ -321,7 +325,8 @@ class RaftNode:
         self._scheduled = False
         if self._stopped:
             return
-        core, requests = self.core, self.requests
+        core = self.core
+        requests = self.requests
         try:
             if not (self._syncing and self._should_batch_requests()):
                 requests.start()
@@ -448,7 +453,8 @@ class RaftNode:
             and self.member_id in core.configuration.voters
             and core.configuration_index <= core.commit
         ):
-            on_vote, self._on_vote = self._on_vote, None
+            on_vote = self._on_vote
+            self._on_vote = None
             on_vote()
 
     def _apply(self, entries: list[Entry]) -> None:
@@ -457,7 +463,9 @@ class RaftNode:
         """
         if self.snapshots.defer_if_loading(entries):
             return  # They are applied once the snapshot has been loaded.
-        store, applied, reporter = self.store, self.proposals.on_applied, self._reporter
+        store = self.store
+        applied = self.proposals.on_applied
+        reporter = self._reporter
         for entry in entries:
             applied(entry.index, entry.term, store.apply(entry))
             if entry.index % reporter.stride == 0:
@@ -480,8 +488,10 @@ class RaftNode:
         if self._hard_state is not None:
             self._storage.add_hard_state(self._hard_state)
             self._hard_state = None
-        messages, self._after_sync = self._after_sync, []
-        last, self._last_to_sync = self._last_to_sync, None
+        messages = self._after_sync
+        self._after_sync = []
+        last = self._last_to_sync
+        self._last_to_sync = None
         self._must_sync = False
         self._syncing = True
         moment("beforeSync")

@@ -110,13 +110,17 @@ class RequestRouter:
             return
         now_s = self._scheduler.time()
         if should_hold and not self.is_holding:
-            self.is_holding, self._held_since_s = True, now_s
+            self.is_holding = True
+            self._held_since_s = now_s
         too_long = self.is_holding and now_s - self._held_since_s >= self.timeout_s / 2
         if should_hold and not too_long:
             return
-        own, self._own = self._own, []
-        forwarded, self._forwarded = self._forwarded, []
-        was_holding, self.is_holding = self.is_holding, False
+        own = self._own
+        self._own = []
+        forwarded = self._forwarded
+        self._forwarded = []
+        was_holding = self.is_holding
+        self.is_holding = False
         self._bytes = 0
         deadline_s = (self._held_since_s if was_holding else now_s) + self.timeout_s
         if too_long:
@@ -144,7 +148,8 @@ class RequestRouter:
     def abandon(self) -> None:
         """Refuses the requests not yet started, at shutdown."""
         _refuse(self._own + self._forwarded, _NOT_LEADER)
-        self._own, self._forwarded = [], []
+        self._own = []
+        self._forwarded = []
 
     def _enqueue(self, queue: list[Request], kind: Kind, command: bytes, slot: Slot) -> bool:
         """Queues a request and returns True, or refuses it and returns False above `MAX_QUEUED_BYTES`."""
@@ -181,7 +186,8 @@ class RequestRouter:
         writes: list[bytes] = []
         slots: list[Slot] = []
         reads: list[tuple[bytes, Slot]] = []
-        write, now_ms = Kind.WRITE, self._wall_ms()
+        write = Kind.WRITE
+        now_ms = self._wall_ms()
         gate = None if self._gate.is_open else self._gate
         tick = self._expiry_ticker.make_tick_if_due(now_ms)
         if tick is not None:
@@ -228,7 +234,8 @@ class RequestRouter:
 
         Answers them with an error if too many reads wait or the core refuses.
         """
-        core, waiting = self._core, self._reads
+        core = self._core
+        waiting = self._reads
         if waiting.read_count + len(reads) > MAX_WAITING_READS:
             for _, slot in reads:
                 slot.resolve(_TOO_MANY_READS, None, None)

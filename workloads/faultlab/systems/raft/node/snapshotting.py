@@ -83,7 +83,9 @@ class SnapshotManager:
         """
         self._core = core
         self._store = store
-        self._scheduler, self._storage, self._disk = host.scheduler, host.storage, host.disk
+        self._scheduler = host.scheduler
+        self._storage = host.storage
+        self._disk = host.disk
         self._send = send
         self._on_taken = on_taken
         self._on_broken = on_broken
@@ -306,7 +308,8 @@ class SnapshotManager:
             self._store.load(loaded_stores[0])
             self._loading = None
             self.installed += 1
-            deferred, self._deferred = self._deferred, []
+            deferred = self._deferred
+            self._deferred = []
             done(deferred)
 
         self._disk.run(load, on_loaded)

@@ -68,7 +68,8 @@ class WaitingReads:
         """Serves every confirmed batch whose index the store has applied."""
         if not self._confirmed:
             return
-        applied, store = self._store.applied_index, self._store
+        applied = self._store.applied_index
+        store = self._store
         later: list[int] = []
         for context in self._confirmed:
             batch = self._batches.get(context)

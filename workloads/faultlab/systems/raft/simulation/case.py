@@ -27,7 +27,8 @@ class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_f
 
     def facts(self) -> dict[str, str]:
         """Returns the main options by name, for the report."""
-        options, network = self.options, self.options.network
+        options = self.options
+        network = self.options.network
         return {
             "members": f"{options.members}, election timeout {options.election_ns / 1e6:.0f} ms,"
             f" reads {options.reads}, clients {options.clients.count}",

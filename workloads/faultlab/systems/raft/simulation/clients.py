@@ -116,7 +116,8 @@ class Client:
         """Sends an attempt at the current request to the preferred or a random machine, and starts its
         timeout.
         """
-        pool, request = self._pool, self._request
+        pool = self._pool
+        request = self._request
         assert request is not None
         self._attempts_made += 1
         self._attempt += 1
@@ -134,10 +135,12 @@ class Client:
         A write in a session is wrapped in a REQ. A machine without a process yields a NOTLEADER error.
         """
         pool = self._pool
-        name, args = request.name, [request.name.encode(), *request.args]
+        name = request.name
+        args = [request.name.encode(), *request.args]
         kind = COMMANDS[name].kind
         if self._session is not None and kind is Kind.WRITE and request.f:
-            name, args = "REQ", [b"REQ", b"%d" % self._session, b"%d" % self._last_write, *args]
+            name = "REQ"
+            args = [b"REQ", b"%d" % self._session, b"%d" % self._last_write, *args]
         if request.queued:
             queued = [_encode_command(words) for words in request.queued]
             command = prepare_transaction(COMMANDS[name], args, "", queued, [])
@@ -313,7 +316,8 @@ class ClientPool:
         self._remaining -= 1
         self._burst_remaining -= self._burst_remaining > 0
         self._started += 1
-        rng, options = self.rng, self.options
+        rng = self.rng
+        options = self.options
         if self.transactions and rng.random() < self.transactions:
             return _make_transaction(rng.random() < options.reads, self._make_value(), options.session_ttl_ms)
         number = rng.randrange(options.keys)

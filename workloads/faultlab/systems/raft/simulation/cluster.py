@@ -131,7 +131,8 @@ class RaftSimulation(Simulation[RaftNode]):
 
         Raises StorageError or OSError if the disk is unusable.
         """
-        machine, options = process.machine, self.options
+        machine = process.machine
+        options = self.options
         is_older = options.rollout and process.life == 1 and machine.name in options.names[::2]
         process.log_version = 1 if is_older else LOG_VERSION
         rng = self.streams.stream(f"member/{machine.name}/{process.life}")
@@ -153,11 +154,14 @@ class RaftSimulation(Simulation[RaftNode]):
             self.marks.reach("restarted with a torn tail")
         log = self.safety.check_started(process.id, recovered)
         view = ProcessView(process, log, core.configuration)
-        core.observer, core.view = self.observer, view
+        core.observer = self.observer
+        core.view = view
         reporter = SimEventReporter(
             machine.name, machine.clock, options.tick_ns / 1e9, f"{machine.name}/{process.life}"
         )
-        reporter.observer, reporter.view, reporter.keeps_events = self.observer, view, self.keep_events
+        reporter.observer = self.observer
+        reporter.view = view
+        reporter.keeps_events = self.keep_events
         reporter.stride = STATE_STRIDE
         process.watch = reporter
         process.uuid = recovered.uuid

@@ -123,7 +123,8 @@ class RaftFaults(Faults):
             if not self.has_ended:
                 process.enter(_shrink, process, others)
 
-        loop, step_ns = self._simulation.loop, self._simulation.options.election_ns // 8
+        loop = self._simulation.loop
+        step_ns = self._simulation.options.election_ns // 8
         for position, others in enumerate((int(action.amount), int(action.amount) - 1, int(action.amount))):
             loop.after(position * step_ns, propose, others)
         return undo_nothing

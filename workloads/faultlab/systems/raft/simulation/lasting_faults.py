@@ -54,7 +54,8 @@ class LastingFaults:
         """Returns whether Raft, with the run's options, guarantees progress despite this fault on the
         machine.
         """
-        options, process = self._sim.options, self._sim.machines[name].process
+        options = self._sim.options
+        process = self._sim.machines[name].process
         if kind not in ("deaf", "partly cut") or options.check_quorum:
             return True
         # Without check-quorum, a leader, or a candidate whose votes have arrived, would lead forever.

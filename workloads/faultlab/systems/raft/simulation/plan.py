@@ -83,7 +83,8 @@ def _make_bipartition(side: list[str], other: list[str]) -> Cut:
 
 def _draw_poisson(rng: Random, mean: float) -> int:
     """Draws from a Poisson distribution with Knuth's algorithm."""
-    count, remaining = -1, mean
+    count = -1
+    remaining = mean
     while remaining >= 0:
         remaining -= rng.expovariate(1)
         count += 1

@@ -41,7 +41,8 @@ class Recovery:
         """Repairs the network and all machines, starts lasting faults outside a random core, and runs more
         operations. Reports a violation unless the cluster recovers within `recovery_ns`.
         """
-        sim, options = self._sim, self._sim.options
+        sim = self._sim
+        options = self._sim.options
         sim.recorder.record("phase", text="recovery")
         sim.network.heal()
         # Drop the messages in flight. A clogged link could otherwise deliver a configuration that no member
@@ -124,7 +125,9 @@ class Recovery:
         A leader outside the core may have a majority without reaching all of the core. Raft does not
         guarantee that it makes way for a leader that could reach more.
         """
-        network, leader_name, member_name = self._sim.network, leader.machine.name, process.machine.name
+        network = self._sim.network
+        leader_name = leader.machine.name
+        member_name = process.machine.name
         return network.can_hear(leader_name, member_name) and network.can_hear(member_name, leader_name)
 
     def _describe_liveness_failure(self) -> str:

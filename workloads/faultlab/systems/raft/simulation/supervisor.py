@@ -115,7 +115,8 @@ class Supervisor:
         """Starts a process under the id that the leader assigned, first ending one that runs under an older
         id. Starts none if one runs, a fault keeps the machine down, or the member has lost its data.
         """
-        sim, name = self._sim, name_of(member)
+        sim = self._sim
+        name = name_of(member)
         machine = sim.machines[name]
         process = machine.process
         if "#" in member:

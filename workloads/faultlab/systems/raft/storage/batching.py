@@ -91,5 +91,6 @@ class BatchingLog(ABC):
 
     def _forget_entries(self) -> None:
         """Clears the buffered entries, their highest index and their size counters."""
-        self._new_entries, self._new_max_index = [], 0
+        self._new_entries = []
+        self._new_max_index = 0
         self._counted = self._counted_bytes = 0

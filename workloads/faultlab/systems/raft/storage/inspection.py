@@ -188,10 +188,12 @@ def _inspect_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -
         damaged = None
         try:
             latest = read_meta(files, path)
-            snapshot_report.bytes, snapshot_report.checksum = latest.size, f"{latest.checksum:08x}"
+            snapshot_report.bytes = latest.size
+            snapshot_report.checksum = f"{latest.checksum:08x}"
             verify(files, path, latest)
         except DamagedLog as error:
-            damaged, snapshot_report.damage = error, error.problem
+            damaged = error
+            snapshot_report.damage = error.problem
         report.snapshots.append(snapshot_report)
     if damaged is not None:
         raise damaged
@@ -210,9 +212,12 @@ def _inspect_log(
         raise DamagedLog(member_dir / "wal", 0, "there are snapshots, but no segment of the log")
     first_number, first_path = next(iter(segments.items()))
     owner = read_segment_start(files, first_path, first_number).owner
-    report.cluster, report.member, report.uuid = owner.cluster, owner.member, owner.uuid
+    report.cluster = owner.cluster
+    report.member = owner.member
+    report.uuid = owner.uuid
     snapshot = snapshot or SnapshotMeta(configuration=owner.bootstrap)
-    report.snapshot_index, report.configuration = snapshot.index, snapshot.configuration
+    report.snapshot_index = snapshot.index
+    report.configuration = snapshot.configuration
     reader = LogReader(files, member_dir)
     replay = Replay()
     recent: deque[GroupReport] = deque(maxlen=last_groups)
@@ -265,7 +270,8 @@ def _add_recovered_state(
 
 def _describe_group(group: Group) -> GroupReport:
     """Returns the report of a group's position, size, index and term ranges, hard state and reset."""
-    header, body = group.header, group.body
+    header = group.header
+    body = group.body
     entries = body.entries
     return GroupReport(
         header.number,
@@ -300,7 +306,10 @@ def _add_to_segment(report: WalReport, segment: Segment, group: GroupReport) -> 
 
 def _record_problem(report: WalReport, state: State, problem: str, path: Path, offset: int) -> None:
     """Sets the report's state, problem and location; for damage, predicts that a start is refused."""
-    report.state, report.what, report.file, report.offset = state, problem, str(path), offset
+    report.state = state
+    report.what = problem
+    report.file = str(path)
+    report.offset = offset
     if state == "damaged":
         report.a_start_would = (
             "be refused (exit code 65), as what is lost may have been acknowledged; replace the member"

@@ -95,7 +95,8 @@ class LogWriter(BatchingLog):
         """
         if not self._has_batch:
             return None
-        new_max_index, new_peers = self._new_max_index, self._new_peers
+        new_max_index = self._new_max_index
+        new_peers = self._new_peers
         batch = self._take_body()
         body = encode_body(batch)
         new_segment = None

@@ -164,7 +164,9 @@ def _repair_tail(files: FileSystem, reader: LogReader) -> int:
     failed sync may have marked their pages as clean. This can affect only the last group, so that group is
     written again.
     """
-    segment, tail, last = reader.segments[-1], reader.tail, reader.last_group
+    segment = reader.segments[-1]
+    tail = reader.tail
+    last = reader.last_group
     assert last is not None, "a segment that was read has a first group"
     file = files.open(segment.path)
     try:

@@ -206,7 +206,8 @@ class Replay:
         Returns None if the log ends before the snapshot or contradicts it. That happens after a crash between
         installing a snapshot and writing the group that records it.
         """
-        index, next_index = snapshot.index, self.base + len(self.entries)
+        index = snapshot.index
+        next_index = self.base + len(self.entries)
         if next_index <= index:
             return None
         if self.base > index + 1:
@@ -231,11 +232,14 @@ class Replay:
 
     def _add_entries(self, entries: list[Entry]) -> None:
         """Adds a group's entries, replacing any that they overlap; raises ValueError for a gap."""
-        first, next_index = entries[0].index, self.base + len(self.entries)
+        first = entries[0].index
+        next_index = self.base + len(self.entries)
         if not self._begun:
             # Earlier entries were in removed segments, and are in a snapshot. `get_entries_after` checks
             # that.
-            self._begun, self.base, next_index = True, first, first
+            self._begun = True
+            self.base = first
+            next_index = first
         if first == next_index and list(map(_index, entries)) == list(range(first, first + len(entries))):
             self.entries += entries
             return

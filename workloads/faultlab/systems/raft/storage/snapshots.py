@@ -116,7 +116,8 @@ class SnapshotWriter:
         file.sync()
         file.close()
         self._file = None
-        unfinished, self._path = self._path, self._folder / snapshot_name(meta.index, meta.term)
+        unfinished = self._path
+        self._path = self._folder / snapshot_name(meta.index, meta.term)
         self._files.rename(unfinished, self._path)
         self._files.sync_directory(self._folder)
 

@@ -72,7 +72,8 @@ def _classify_invalid_group(data: bytes, position: WritePosition, end: int) -> t
     """Returns "torn" if the invalid group at `position` can be an unfinished write, else "damaged", and an
     explanation. Only zeros follow `end`.
     """
-    offset, number = position.offset, position.number
+    offset = position.offset
+    number = position.number
     proof = _find_proof_of_damage(data, position)
     if proof is not None:
         return "damaged", proof
@@ -109,7 +110,8 @@ def _find_proof_of_damage(data: bytes, position: WritePosition) -> str | None:
 
     A header is enough: it lies in one sector, and was written after all earlier groups were synced.
     """
-    number, at = position.number, position.offset
+    number = position.number
+    at = position.offset
     while (at := data.find(MAGIC, at + 1)) >= 0:
         header = read_header(data, at, position.salt) if at % SECTOR_BYTES == 0 else None
         if header is None or header.segment != position.segment or header.number < number:

@@ -60,7 +60,8 @@ def apply_rebalancing(old: ShardMap, loads: Mapping[ShardId, float] | None) -> S
     steps = rebalance(old, loads)
     if not steps:
         return changes.finish_rebalancing(old)
-    planned, moves = old, 0
+    planned = old
+    moves = 0
     for step in steps:
         if isinstance(step, MoveShard):
             moves += 1

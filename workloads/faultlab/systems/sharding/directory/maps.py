@@ -98,7 +98,8 @@ class MapCache:
         new = decode_map(encoded)
         if new.version <= self.version:
             return
-        self.current, self._encoded = new, encoded
+        self.current = new
+        self._encoded = encoded
         self._shard_of = new.make_shard_finder()
         self._needs_newer = False
         if broadcast:

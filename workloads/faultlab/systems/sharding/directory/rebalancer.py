@@ -100,7 +100,8 @@ class Rebalancer:
 
     def _emit_loads(self, now_s: float, current: ShardMap) -> None:
         """Emits LoadSeen with a column of the heat map and the busiest node, unless no load is known."""
-        samples, hot_keys = self._loads.get_recent(now_s), self._loads.find_hot_keys(now_s)
+        samples = self._loads.get_recent(now_s)
+        hot_keys = self._loads.find_hot_keys(now_s)
         loads = msgspec.structs.replace(
             self._loads.to_heat_map_column(now_s),
             refused={sample.node: round(sample.refused, 1) for sample in samples if sample.refused},
@@ -129,7 +130,8 @@ class Rebalancer:
             self._mitigator = self._make_mitigator(settings, current.readers)
         # Keep the mitigator across settings changes: only it knows its past splits and actions.
         mitigator = self._mitigator
-        mitigator.settings, mitigator.readers = settings, current.readers
+        mitigator.settings = settings
+        mitigator.readers = current.readers
         before = {(spot.kind, spot.label): spot for spot in mitigator.hot_spots}
         decisions = mitigator.evaluate(now_s, current, self._loads.get_recent(now_s))
         self._emit_hot_spot_changes(

@@ -73,7 +73,8 @@ class GroupLinks:
 
     def _flush(self) -> None:
         """Sends the queued messages of all groups to each peer, and drops those for a peer without a link."""
-        outboxes, self._outboxes = self._outboxes, {}
+        outboxes = self._outboxes
+        self._outboxes = {}
         for peer, outbox in outboxes.items():
             link = self._links.get(peer)
             if link is None:
@@ -165,7 +166,8 @@ def read_group_payloads(payload: bytes) -> Iterator[tuple[GroupId, bytes]]:
     if len(fields) % 2:
         raise ProtocolError("a frame of groups' messages ends with a group that has no messages")
     for index in range(0, len(fields), 2):
-        group, data = fields[index], fields[index + 1]
+        group = fields[index]
+        data = fields[index + 1]
         if type(group) is not int or type(data) is not bytes:
             raise ProtocolError("a frame of groups' messages has them in the wrong order")
         yield group, data
@@ -194,6 +196,7 @@ def _split_into_frames(fields: list[int | bytes]) -> Iterator[list[int | bytes]]
         length = len(fields[index])  # type: ignore[arg-type]
         if size and size + length > MAX_FRAME_BYTES:
             yield fields[begin : index - 1]
-            begin, size = index - 1, 0
+            begin = index - 1
+            size = 0
         size += length
     yield fields[begin:]

@@ -91,7 +91,8 @@ class GroupMember:
 
         A replacement is not, until promoted.
         """
-        core, member_id = self.node.core, self.node.member_id
+        core = self.node.core
+        member_id = self.node.member_id
         return member_id in core.configuration_at(core.commit).voters
 
     def set_preferred_leader(self, leader: str) -> None:

@@ -180,7 +180,8 @@ class SharedLog:
     def _append_batch(self) -> None:
         """Passes the collected writes to the storage as one entry."""
         if self._writes:
-            writes, self._writes = self._writes, []
+            writes = self._writes
+            self._writes = []
             self._last_index += 1
             self._storage.add_entries([Entry(self._last_index, _TERM, encode_batch(writes))])
 
@@ -189,7 +190,8 @@ class SharedLog:
         self._scheduled = False
         if self._syncing:
             return
-        waiting, self._waiting = self._waiting, []
+        waiting = self._waiting
+        self._waiting = []
         self._append_batch()
         self._syncing = True
         self._storage.start_sync(self._disk, partial(self._on_synced, waiting))

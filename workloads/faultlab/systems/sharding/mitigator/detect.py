@@ -34,7 +34,8 @@ def diagnose(snapshot: LoadSnapshot, node: str) -> HotSpot:
 
     Tries one key, ascending writes and one shard in that order, and otherwise blames the whole node.
     """
-    heat, shards = snapshot.measured_heat(node), snapshot.get_shards_led_by(node)
+    heat = snapshot.measured_heat(node)
+    shards = snapshot.get_shards_led_by(node)
     min_load = MIN_CAUSE_SHARE * snapshot.measured[node]
     key_loads: list[_KeyLoad] = []
     for shard in shards:

@@ -51,7 +51,8 @@ class LoadSnapshot:
         capacities = [capacity for name in self.measured if (capacity := nodes[name].capacity)]
         mean_capacity = sum(capacities) / len(capacities) if capacities else 1.0
         weights = {name: nodes[name].capacity or mean_capacity for name in self.measured}
-        total_load, total_weight = sum(self.measured.values()), sum(weights.values())
+        total_load = sum(self.measured.values())
+        total_weight = sum(weights.values())
         self.fair_load = {name: total_load * weights[name] / total_weight for name in self.measured}
         """Each node's load if all were equally hot."""
 

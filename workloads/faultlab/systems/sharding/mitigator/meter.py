@@ -255,7 +255,8 @@ def find_balance_point(weighted_tokens: Iterable[tuple[bytes, float]]) -> bytes 
     if len(ordered) < MIN_BALANCE_SAMPLES:
         return None
     half = sum(weight for _, weight in ordered) / 2
-    best, best_distance = None, half
+    best = None
+    best_distance = half
     weight_before = token_weight = 0.0
     previous_token = ordered[0][0]
     for token, weight in ordered:
@@ -263,8 +264,10 @@ def find_balance_point(weighted_tokens: Iterable[tuple[bytes, float]]) -> bytes 
             if token_weight > half:
                 return None
             if abs(weight_before - half) < best_distance:
-                best, best_distance = token, abs(weight_before - half)
-            previous_token, token_weight = token, 0.0
+                best = token
+                best_distance = abs(weight_before - half)
+            previous_token = token
+            token_weight = 0.0
         weight_before += weight
         token_weight += weight
     return None if token_weight > half else best

@@ -185,7 +185,8 @@ class Mitigator:
 
         Returns a decision without an action if nothing helps, and None if it is better to wait.
         """
-        node, settings = hot.spot.node, self.settings
+        node = hot.spot.node
+        settings = self.settings
         if now_s - hot.hot_since_s < ACTION_DELAY_S:
             return None
         if hot.must_await_effect and hot.actions:

@@ -177,7 +177,8 @@ def _is_move_for(move: Move, action: Action | None) -> bool:
 
 def _estimate_shift(move: Move, snapshot: LoadSnapshot) -> Iterator[tuple[str, float]]:
     """Yields (node, change of load) for a move, which shifts a shard's whole load, or half for a split."""
-    shard, leader = snapshot.shards.get(move.source), snapshot.leaders.get(move.source)
+    shard = snapshot.shards.get(move.source)
+    leader = snapshot.leaders.get(move.source)
     new_leader = snapshot.leaders.get(move.target) if move.kind == "merge" else move.nodes[0]
     if shard is not None and leader is not None and new_leader is not None and new_leader != leader:
         load = snapshot.get_leader_load(shard) * (0.5 if move.kind == "split" else 1.0)

@@ -116,7 +116,8 @@ def _propose_reverts(
         if {new_shard, shard} & snapshot.busy_shards or new_shard not in snapshot.shards:
             continue
         load = snapshot.get_leader_load(snapshot.shards[new_shard])
-        receiver, giver = snapshot.leaders.get(shard), snapshot.leaders[new_shard]
+        receiver = snapshot.leaders.get(shard)
+        giver = snapshot.leaders[new_shard]
         shift = {} if receiver is None or receiver == giver else {receiver: load, giver: -load}
         explanation = (
             f"{formatting.format_shard(new_shard)} has {load:.0f} operations a second:"

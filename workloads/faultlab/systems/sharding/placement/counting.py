@@ -12,7 +12,8 @@ from .space import SLOTS
 
 def count_keys_per_shard(shard_map: ShardMap, keys: Sequence[bytes]) -> Counter[ShardId]:
     """Returns the number of `keys` in each shard. Avoids a Python call per key, except for hash tags."""
-    find, counts = shard_map.make_shard_finder(), Counter[ShardId]()
+    find = shard_map.make_shard_finder()
+    counts = Counter[ShardId]()
     if shard_map.space.kind == "keys":
         starts = [region.start for region in shard_map.regions]
         for region_end, number in Counter(map(bisect_right, repeat(starts), keys)).items():

@@ -58,10 +58,13 @@ def _key_to_number(key: bytes, alphabet: bytes) -> int:
 
     A byte that is not in the alphabet counts as the next higher letter, and ends the key.
     """
-    base, number, digits_left = len(alphabet), 0, _DEPTH
+    base = len(alphabet)
+    number = 0
+    digits_left = _DEPTH
     for byte in key[:_DEPTH]:
         digit = sum(letter < byte for letter in alphabet)
-        number, digits_left = number * base + digit, digits_left - 1
+        number = number * base + digit
+        digits_left = digits_left - 1
         if digit == base or alphabet[digit] != byte:
             break
     return number * int(base**digits_left)

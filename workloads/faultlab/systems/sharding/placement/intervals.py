@@ -54,9 +54,11 @@ def intersection(first: Intervals, second: Intervals) -> Intervals:
     while first_index < len(first) and second_index < len(second):
         start = max(first[first_index].start, second[second_index].start)
         if _ends_first(first[first_index], second[second_index]):
-            end, first_index = first[first_index].end, first_index + 1
+            end = first[first_index].end
+            first_index = first_index + 1
         else:
-            end, second_index = second[second_index].end, second_index + 1
+            end = second[second_index].end
+            second_index = second_index + 1
         if end is None or start < end:
             common.append(Interval(start, end))
     return tuple(common)

@@ -52,7 +52,8 @@ class _LeaderAssignment:
     """A working copy of which node leads which shard."""
 
     def __init__(self, members: Mapping[ShardId, Sequence[str]], weights: LoadWeights) -> None:
-        self.members, self._weights = members, weights
+        self.members = members
+        self._weights = weights
         self.leader_of: dict[ShardId, str] = {}
         self._shards_led_by: dict[str, set[ShardId]] = {name: set() for name in weights.capacities}
         self._load = dict.fromkeys(weights.capacities, 0.0)

@@ -22,7 +22,8 @@ class LoadWeights:
         if loads is None:
             self.shard_loads = dict.fromkeys(shards, 1.0)
             self.capacities = dict.fromkeys(nodes, 1.0)
-            self.balanced_heat, self.min_gain = 0.0, 1.0
+            self.balanced_heat = 0.0
+            self.min_gain = 1.0
             return
         self.shard_loads = {shard: loads.get(shard, 0.0) for shard in shards}
         largest = max((node.capacity or 0.0 for node in nodes.values()), default=0.0) or 1.0

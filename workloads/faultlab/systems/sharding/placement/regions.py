@@ -13,9 +13,11 @@ Regions: TypeAlias = tuple[Region, ...]
 def reassign_ranges(regions: Sequence[Region], ranges: Intervals, to: ShardId) -> Regions:
     """Returns the regions after `ranges` have been given to the shard `to`."""
     owner = {region.start: region.shard for region in regions}
-    begins, ends = {piece.start for piece in ranges}, {piece.end for piece in ranges if piece.end is not None}
+    begins = {piece.start for piece in ranges}
+    ends = {piece.end for piece in ranges if piece.end is not None}
     pieces: list[Region] = []
-    old_owner, inside = 0, False
+    old_owner = 0
+    inside = False
     for start in sorted({*owner, *begins, *ends}):
         old_owner = owner.get(start, old_owner)
         inside = start in begins or (inside and start not in ends)

@@ -63,7 +63,8 @@ class RejoinManager:
     @property
     def is_admitted(self) -> bool:
         """Whether the map accepts this disk as the node's. Only then may the node join groups."""
-        current, disk = self.maps.current, self.shared.log.uuid
+        current = self.maps.current
+        disk = self.shared.log.uuid
         replacement = None if current is None else current.replaced.get(self.shared.node)
         return not is_replacement(disk) if replacement is None else replacement.disk == disk
 
@@ -154,7 +155,8 @@ class RejoinManager:
         """Admits a node's new disk in the map, or tells the node why it must wait, if this node leads the
         directory. Ignores a request from a disk that is already admitted or has been replaced.
         """
-        current, directory = self.maps.current, self.groups.get(DIRECTORY)
+        current = self.maps.current
+        directory = self.groups.get(DIRECTORY)
         if current is None or directory is None or not directory.is_leader:
             return
         previous = current.replaced.get(node)

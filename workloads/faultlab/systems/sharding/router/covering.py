@@ -86,7 +86,8 @@ class CoveredSlot:
         """Passes on the reply, limited in size, if the shard owns exactly the expected ranges, and ELSEWHERE
         otherwise. An error reply is passed on unchanged.
         """
-        read, store = self._read, self._store
+        read = self._read
+        store = self._store
         if not (isinstance(result, str) and result.startswith("-")):
             assert isinstance(store, ShardStore)
             owned = store.ownership.owned

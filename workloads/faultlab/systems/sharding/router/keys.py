@@ -4,8 +4,10 @@ import msgspec
 
 from faultlab.systems.raft.kv.data.instruction import Op
 
-_BIN_8, _BIN_16 = 0xC4, 0xC5
-_FIXED_ARRAY_END, _ARRAY_16 = 0xA0, 0xDC
+_BIN_8 = 0xC4
+_BIN_16 = 0xC5
+_FIXED_ARRAY_END = 0xA0
+_ARRAY_16 = 0xDC
 _KEY_STRIDES = {Op.MGET: 1, Op.EXISTS: 1, Op.DEL: 1, Op.MSET: 2}
 """Multi-key commands, with the stride between their keys."""
 

@@ -413,7 +413,8 @@ class Router:
 
     def _flush(self) -> None:
         """Forwards the requests that were queued in this loop iteration, in one batch per node."""
-        outgoing, self._outgoing = self._outgoing, {}
+        outgoing = self._outgoing
+        self._outgoing = {}
         deadline_s = self._timer.time() + TIMEOUT_S
         for node, requests in outgoing.items():
             self._forwarder.forward(node, requests, deadline_s)

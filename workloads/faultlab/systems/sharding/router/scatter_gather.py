@@ -63,10 +63,8 @@ class ScatterGather:
 
     def _list(self, args: list[Any], slot: Slot) -> None:
         """Executes DBSIZE, KEYS or SCAN over all shards."""
-        book, shards = (
-            self.router.rule_book,
-            0 if self._maps.current is None else len(self._maps.current.shards),
-        )
+        book = self.router.rule_book
+        shards = 0 if self._maps.current is None else len(self._maps.current.shards)
         merge = listing.MERGE_LISTINGS[args[0]]
         if not book.counters and not book.scattered:
             self._query_and_merge(EVERYTHING[0], listing.encode_for_shard(args, shards), slot, merge)

@@ -25,7 +25,8 @@ def make_prefix(space: TokenSpace, index: int, prefix_count: int) -> bytes:
     """
     if space.kind == "keys":
         return LETTERS[index * len(LETTERS) // prefix_count :][:1] + MARK
-    first, end = index * SLOTS // prefix_count, (index + 1) * SLOTS // prefix_count
+    first = index * SLOTS // prefix_count
+    end = (index + 1) * SLOTS // prefix_count
     tags = (b"{%d}" % number for number in count())
     return next(tag for tag in tags if first <= space.slot(tag) < end) + MARK
 

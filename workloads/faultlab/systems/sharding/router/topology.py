@@ -98,7 +98,8 @@ class Topology:
         group = self._maps.group_of(key)
         if current is None or group is None or self._router.rule_book.has_rule(key):
             return None
-        redirect, leader = "-MOVED", self._router.leader_of(group)
+        redirect = "-MOVED"
+        leader = self._router.leader_of(group)
         placement = current.shards[self._maps.shard_of(key)]
         # A replica that knows no leader keeps the request: replicas that guess would redirect in circles.
         if self.node not in placement.nodes:
@@ -108,7 +109,8 @@ class Topology:
             if any(self._router.is_serving(move.target_group, token) for move in current.moves):
                 return None
             if leader == self.node:
-                redirect, leader = "-ASK", self._find_new_leader(current, group, token)
+                redirect = "-ASK"
+                leader = self._find_new_leader(current, group, token)
         if leader is None or leader == self.node or (replica_read and self._is_read_replica(group)):
             return None
         address = self.address(leader) if self._router.can_reach(leader) else None

@@ -74,7 +74,8 @@ class ShardsSimulation(Simulation[ShardNode]):
 
         A disk error only prevents the start; stored data that cannot be read is also a durability violation.
         """
-        machine, options = self.machines[name], self.options
+        machine = self.machines[name]
+        options = self.options
         if machine.process is not None:
             return True
         process: Process[ShardNode] = Process(machine, name, 0)
@@ -114,7 +115,9 @@ class ShardsSimulation(Simulation[ShardNode]):
                     name, f"durability: the only disk of {name} was retired"
                 ),
             )
-            process.uuid, process.peer_uuids, process.watch = log.uuid, dict(log.known_peers), emitter
+            process.uuid = log.uuid
+            process.peer_uuids = dict(log.known_peers)
+            process.watch = emitter
             process.node = SimNode(
                 self.config,
                 name,

@@ -100,7 +100,8 @@ class ShardsFaults(Faults):
 
     def _resolve_order(self, action: Action, current: ShardMap) -> ShardMap:
         """Returns the shard map after the operation that the action's seed picks; raises ChangeRefused."""
-        rng, shards = Random(action.pick), sorted(current.shards)
+        rng = Random(action.pick)
+        shards = sorted(current.shards)
         shard = rng.choice(shards)
         match action.detail:
             case "move":
@@ -151,19 +152,15 @@ class ShardsFaults(Faults):
 
     def _deliver_late_batch(self, move: Move) -> None:
         """Delivers a move's first batch again, as if from a former leader or a failed attempt."""
-        leader, batch = (
-            self._simulation.leader_of(move.target_group),
-            self._simulation.observer.first_batches.get(move.id),
-        )
+        leader = self._simulation.leader_of(move.target_group)
+        batch = self._simulation.observer.first_batches.get(move.id)
         if leader is not None and batch is not None:
             leader.enter(leader.node.send_internal, move.target_group, Kind.WRITE, batch, _ignore_reply)
 
     def _cut_off(self, _action: Action, name: str) -> Undo | None:
         """Partitions a machine from all others in both directions, and returns the function that heals."""
-        network, others = (
-            self._simulation.network,
-            [other for other in self._simulation.machines if other != name],
-        )
+        network = self._simulation.network
+        others = [other for other in self._simulation.machines if other != name]
         grudge = {name: others, **{other: [name] for other in others}}
         network.cut(grudge)
         return lambda: network.repair(grudge)

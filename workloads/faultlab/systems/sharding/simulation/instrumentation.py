@@ -49,7 +49,10 @@ class InstrumentedStore:
     """Wraps a member's state machine, and reports each applied entry to the observer."""
 
     def __init__(self, store: KeyValueStore, node: str, group: GroupId, observer: Observer) -> None:
-        self._store, self._node, self._group, self._observer = store, node, group, observer
+        self._store = store
+        self._node = node
+        self._group = group
+        self._observer = observer
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._store, name)
@@ -65,7 +68,9 @@ class InstrumentedLog:
     """Wraps a node's shared log, and reports the creation, opening and end of groups to the observer."""
 
     def __init__(self, log: SharedLog, node: str, observer: Observer) -> None:
-        self._log, self._node, self._observer = log, node, observer
+        self._log = log
+        self._node = node
+        self._observer = observer
         observer.on_started(node, list(log.groups))
 
     def __getattr__(self, name: str) -> Any:

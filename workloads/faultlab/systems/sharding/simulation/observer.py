@@ -207,7 +207,8 @@ class Observer:
 
     def _on_step_applied(self, node: str, group: GroupId, args: list[Any], result: Result) -> None:
         """Traces an applied step of a move, records its coverage marks, and reports "after STEP"."""
-        step, observed = Step(args[0]), self.get_group(group)
+        step = Step(args[0])
+        observed = self.get_group(group)
         self._recorder.record(
             "told", node, text=f"group {group}: {step.name.lower()} {args[1:3]} -> {result!r}"
         )
@@ -215,7 +216,8 @@ class Observer:
         if step is Step.REFUSE and move_state in (b"refused", b"took"):
             self._marks.reach("cancelled in time" if move_state == b"refused" else "cancelled too late")
         elif step is Step.TAKE and result == [b"taking", 0, None]:
-            observed.last_batch, observed.has_copies = 0, False
+            observed.last_batch = 0
+            observed.has_copies = False
         elif step is Step.CHUNK:
             self._marks.reach("part sent in chunks")
         elif step in (Step.COPY, Step.FINISH):

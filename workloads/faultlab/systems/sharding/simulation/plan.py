@@ -45,7 +45,8 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
 
 def _draw_poisson_range(rng: Random, mean: float) -> range:
     """Returns a range whose length is drawn from a Poisson distribution with this mean."""
-    count, elapsed = 0, rng.expovariate(1)
+    count = 0
+    elapsed = rng.expovariate(1)
     while elapsed < mean:
         count += 1
         elapsed += rng.expovariate(1)
@@ -92,10 +93,8 @@ def _draw_shard_operation(rng: Random, options: Options) -> Action:
 def _draw_targeted_fault(rng: Random, options: Options) -> Action:
     """Draws a fault that waits for a step of a move, and then lasts for `amount` milliseconds."""
     # "end" gets extra weight, because a group ends long after its move, and few runs get that far.
-    step, kind = (
-        rng.choice((*STEPS, "end", "end")),
-        rng.choices(list(TARGETED_FAULT_WEIGHTS), list(TARGETED_FAULT_WEIGHTS.values()))[0],
-    )
+    step = rng.choice((*STEPS, "end", "end"))
+    kind = rng.choices(list(TARGETED_FAULT_WEIGHTS), list(TARGETED_FAULT_WEIGHTS.values()))[0]
     return Action(
         id=0,
         at_ns=int(options.chaos_ns * rng.uniform(0, 0.8)),

@@ -148,7 +148,8 @@ def describe_unfinished_work(sim: ShardsSimulation) -> str | None:
         in_progress = ", ".join(f"{move.kind} {move.id}" for move in current.moves)
         return f"the map has {in_progress} under way"
     for process in sim.list_processes():
-        name, node = process.machine.name, process.node
+        name = process.machine.name
+        node = process.node
         if node.maps.version != current.version:
             return f"{name} has version {node.maps.version} of the map, and there is {current.version}"
         if (waiting := node.rejoin.explain_waiting()) is not None:

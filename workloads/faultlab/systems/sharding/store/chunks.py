@@ -27,7 +27,8 @@ class ChunkBuffer:
             self._chunks.append(data)
         if len(self._chunks) < count:
             return None
-        chunks, self._chunks = self._chunks, []
+        chunks = self._chunks
+        self._chunks = []
         return b"".join(chunks)
 
     def clear(self) -> None:

@@ -230,7 +230,8 @@ class Mover:
         If the target cannot take chunks, sends the batch whole, or blocks the move if it is too large. The
         final batch redirects the cutover's requests to the target.
         """
-        command, size = batch.command, self._pace.chunk_bytes
+        command = batch.command
+        size = self._pace.chunk_bytes
         count = -(-len(command) // size)
         problem = self._channels.chunk_problem(giving.to) if count > 1 else None
         if problem is not None:
@@ -305,7 +306,8 @@ class Mover:
             (index, key) for key, index in giving.changed.items() if index > since and is_moving(key)
         )
         items: list[Item] = []
-        size, up_to = 0, since
+        size = 0
+        up_to = since
         for index, key in changed:
             # Progress is tracked by index, so the keys that one command changed must stay in one batch.
             if index != up_to and (size >= self._pace.part_bytes or len(items) >= self._pace.part_keys):
@@ -342,7 +344,8 @@ class Mover:
                 self._submit_local(steps.encode_keep(giving.move))
             elif not progress.begun:
                 copied = response[2]
-                progress.begun, progress.copied = True, copied if isinstance(copied, bytes) else None
+                progress.begun = True
+                progress.copied = copied if isinstance(copied, bytes) else None
             elif response[1] != self._batch_number:
                 self._progress = None
 

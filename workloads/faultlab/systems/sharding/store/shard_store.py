@@ -254,7 +254,8 @@ class ShardStore(KeyValueStore):
 
     def _drop_foreign_keys(self) -> None:
         """Deletes every key outside the ranges that this group owns."""
-        owns, data = self._owns, self._data
+        owns = self._owns
+        data = self._data
         for key in [key for key in data if not owns(key)]:
             data.remove(key)
 
@@ -404,7 +405,8 @@ class ShardStore(KeyValueStore):
         outcome = self.ownership.settled.get(move)
         if outcome is not None:
             return [outcome.encode()]
-        taking, giving = self._get_incoming(move), self._get_outgoing(move)
+        taking = self._get_incoming(move)
+        giving = self._get_outgoing(move)
         if taking is not None:
             return [b"taking", taking.last, taking.copied]
         if giving is not None:

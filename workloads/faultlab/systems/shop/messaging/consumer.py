@@ -27,7 +27,10 @@ class Consumer:
 
         It then takes one message at a time, so that every replay passes through the same states.
         """
-        self._member, self._role, self._handle, self._replays = member, role, handle, replays
+        self._member = member
+        self._role = role
+        self._handle = handle
+        self._replays = replays
         self._server = member.group["broker"][0]
         self._limit = 1 if replays else member.settings.concurrency
         self._position = None
@@ -76,7 +79,8 @@ class Consumer:
         If the log has diverged, rewinds the position and returns True. Raises Unavailable if the broker does
         not answer.
         """
-        member, position = self._member, self._position
+        member = self._member
+        position = self._position
         unfinished = tuple(taken.number for taken in self._unfinished)
         fetch = Fetch(self._role, member.settings.poll_ms, self._limit, unfinished)
         if position is not None:

@@ -39,7 +39,9 @@ class Relay:
     """Moves messages from the outbox to the broker."""
 
     def __init__(self, member: Member, database: Database, publisher: Publisher) -> None:
-        self._member, self._database, self._publisher = member, database, publisher
+        self._member = member
+        self._database = database
+        self._publisher = publisher
         self._query = _ABOVE_LAST if member.rule == BrokenRule.RELAY_ABOVE_LAST else _UNSENT
         self._notified = False
         member.tasks.spawn(self._run())

@@ -66,7 +66,8 @@ class LogPosition:
 
     def rewind(self) -> None:
         """Goes back to the log's first message, to look for the first one that has not been read."""
-        self._offset, self._follows = 0, None
+        self._offset = 0
+        self._follows = None
 
     def has_read(self, delivery: Delivery) -> bool:
         """Returns whether a message was taken before a rewind."""
@@ -74,7 +75,8 @@ class LogPosition:
 
     def skip(self, delivery: Delivery) -> None:
         """Makes the next fetch begin after this message."""
-        self._offset, self._follows = delivery.number + 1, delivery.origin
+        self._offset = delivery.number + 1
+        self._follows = delivery.origin
 
     def take(self, delivery: Delivery) -> None:
         """Notes the log's next message as read and unfinished, and makes the next fetch begin after it."""

@@ -95,7 +95,8 @@ class FakePostgres(Fake):
 
     def _transact(self, transaction: Transaction) -> TransactionResult:
         """Runs a transaction and commits it, unless refused. To prepare, only keeps it with its locks."""
-        self._touched, changes = set(), self._db.total_changes
+        self._touched = set()
+        changes = self._db.total_changes
         self._db.execute("BEGIN")
         try:
             outcome = self._run(transaction)

@@ -85,7 +85,8 @@ class _Session:
     """The channels and the subscription of one connection."""
 
     def __init__(self, connection: AbstractConnection, tags: "count[int]") -> None:
-        self._connection, self._tags = connection, tags
+        self._connection = connection
+        self._tags = tags
         self._channels: dict[bool | None, AbstractChannel] = {}
         self._opening = asyncio.Lock()
         self._origin = secrets.token_hex(6)

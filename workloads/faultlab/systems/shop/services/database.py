@@ -30,7 +30,8 @@ class Database:
     """Creates the service's tables, and offers its books for audits."""
 
     def __init__(self, member: Member, service: Service) -> None:
-        self._member, self.service = member, service
+        self._member = member
+        self.service = service
         self.server = member.group[f"{service.name}-db"][0]
         member.tasks.spawn(member.set_up(self.server, Install((*service.schema, *_MESSAGING))))
         member.register_procedure("books", self._read_books)

@@ -28,7 +28,8 @@ class LockView:
     """Tracks a participant's prepared and waiting transactions by name, and publishes them in its status."""
 
     def __init__(self, member: Member, service: str) -> None:
-        self._member, self._service = member, service
+        self._member = member
+        self._service = service
         self._preparing: list[WaitingOrder] = []
         self._votes: dict[str, _Vote] = {}
         self._gave_up = 0

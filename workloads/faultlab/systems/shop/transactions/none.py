@@ -80,7 +80,8 @@ class Callee:
     """A service that commits each action when it is asked."""
 
     def __init__(self, member: Member, database: Database) -> None:
-        self._member, self._database = member, database
+        self._member = member
+        self._database = database
         member.register_procedure("act", self._act)
 
     async def _act(self, action: str, order: object) -> str | None:

@@ -93,7 +93,8 @@ class Orchestrator:
 
         A result can arrive during any `await`, so the loop checks that its command is still the current one.
         """
-        member, table = self._member, self._member.table
+        member = self._member
+        table = self._member.table
         self._running += 1
         while True:
             command: Envelope = table[key]

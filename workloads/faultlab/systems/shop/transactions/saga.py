@@ -34,7 +34,8 @@ class _Worker:
     """A service that consumes messages, and publishes through its outbox."""
 
     def __init__(self, member: Member, database: Database) -> None:
-        self._member, self._database = member, database
+        self._member = member
+        self._database = database
         self._actions = database.service.actions
         self._reactions = get_reactions(member.settings)[database.service.name]
         self._publisher = Publisher(member)
@@ -92,7 +93,8 @@ class SagaStep(_Worker):
         Ignores a duplicate, and a step whose compensation came first.
         """
         step = self._step
-        key, result = idempotency_key(order, step.action), step.done
+        key = idempotency_key(order, step.action)
+        result = step.done
         effects = [*self._actions[step.action], enqueue(Envelope(result, order))]
         outcome = await self.commit_once(order, key, effects)
         if outcome.refusal == step.refused:
@@ -115,7 +117,8 @@ class SagaStep(_Worker):
         A compensation can overtake its step, which another worker may hold. It then has nothing to undo, and
         leaves a note under the step's key, so that the step will do nothing.
         """
-        member, step = self._member, self._step
+        member = self._member
+        step = self._step
         note = {"step": idempotency_key(order, step.action)}
         effects: list[Sql] = []
         if member.settings.deduplicate and member.rule != BrokenRule.FORGET_CANCEL:
@@ -155,7 +158,8 @@ class SagaOrders(_Worker):
 
         The setting `publishing` decides which comes first. Returns `pending`, or the database's refusal.
         """
-        event, publishing = Envelope(PLACED, order), self._member.settings.publishing
+        event = Envelope(PLACED, order)
+        publishing = self._member.settings.publishing
         if publishing == "outbox":
             refusal = await self._write(
                 order, "place:pending", event, before_commit="inserted", after_commit="halfWritten"

@@ -170,7 +170,8 @@ class Participant:
     """
 
     def __init__(self, member: Member, database: Database) -> None:
-        self._member, self._database = member, database
+        self._member = member
+        self._database = database
         self._polls: dict[str, int] = {}
         """How often each transaction has been seen prepared."""
         self._pending: dict[str, Decision] = {}
@@ -203,7 +204,8 @@ class Participant:
         Only a commit is confirmed. If the database is unavailable, the decision is kept for the next poll if
         a poll has seen the transaction.
         """
-        name, commit = decision.name, decision.refusal is None
+        name = decision.name
+        commit = decision.refusal is None
         if commit:
             await self._member.reach_failpoints("beforeCommit")
         try:
@@ -227,7 +229,8 @@ class Participant:
 
         Finishes those whose decision is pending here, and treats the others as in doubt.
         """
-        member, reconnected = self._member, False
+        member = self._member
+        reconnected = False
         while True:
             asked_ms = member.tasks.now_ms
             try:
@@ -241,7 +244,8 @@ class Participant:
                     transaction.name: self._polls.get(transaction.name, 0) + 1 for transaction in prepared
                 }
                 self._view.keep_only(self._polls, asked_ms)
-                pending, self._pending = self._pending, {}
+                pending = self._pending
+                self._pending = {}
                 for transaction in prepared:
                     if transaction.name in pending:
                         member.tasks.spawn(self._finish(pending[transaction.name]))
@@ -256,8 +260,11 @@ class Participant:
         That is all that a participant may do: the others may have committed. Reports `InDoubt` at poll
         `_IN_DOUBT_POLLS`, and aborts later only under the broken rule `ABORT_IN_DOUBT`.
         """
-        member, name = self._member, prepared.name
-        coordinator, order, polls = parse_coordinator(name), parse_order_id(name), self._polls[name]
+        member = self._member
+        name = prepared.name
+        coordinator = parse_coordinator(name)
+        order = parse_order_id(name)
+        polls = self._polls[name]
         if polls > 1:
             member.send(coordinator, Inquiry, name)
             self._view.on_found(name, coordinator, order)

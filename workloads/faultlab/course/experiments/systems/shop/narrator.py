@@ -34,7 +34,10 @@ class Narrator:
         faulty: Collection[str],
         tracker: ShopTracker,
     ) -> None:
-        self._story, self._loop, self._show, self._faulty = story, loop, show, faulty
+        self._story = story
+        self._loop = loop
+        self._show = show
+        self._faulty = faulty
         self._tracker = tracker
         self.scripted: set[str] = set()
         self._calls: dict[tuple[str, int], Any] = {}
@@ -79,7 +82,8 @@ class Narrator:
         elif isinstance(command, Publish) and "readers" in self._show:
             for envelope in command.envelopes:
                 if envelope.kind.startswith(_ORDER_EVENT):
-                    order, state = envelope.order.id, envelope.kind.removeprefix(_ORDER_EVENT)
+                    order = envelope.order.id
+                    state = envelope.kind.removeprefix(_ORDER_EVENT)
                     text = f"{member} publishes the event that {order} is {state}, and {_BROKER} stores it."
                     self._add(order, text, [Message(source=member, target=_BROKER, label=envelope.kind)])
         elif isinstance(command, Publish) and "publishing" in self._show:
@@ -177,7 +181,8 @@ class Narrator:
         if envelope is None:
             self._add(order, f"{member} {action}.")
             return
-        publisher, kind = self._publishers[envelope.id], envelope.kind
+        publisher = self._publishers[envelope.id]
+        kind = envelope.kind
         noun = "command" if publisher.startswith("coordinator") else "event"
         arrows = [
             Message(source=publisher, target=_BROKER, label=kind),

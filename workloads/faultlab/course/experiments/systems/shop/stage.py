@@ -67,7 +67,8 @@ class _NarratedProjector(Projector):
 
     async def handle(self, delivery: Delivery) -> None:
         """Applies a delivery, and tells the stage about it and whether it caused a mail."""
-        member, order = self._host, delivery.envelope.order.id
+        member = self._host
+        order = delivery.envelope.order.id
         mails = member.table.get(order, 0)
         await super().handle(delivery)
         member.stage.on_applied(member.name, delivery, mailed=member.table.get(order, 0) > mails)
@@ -76,7 +77,8 @@ class _NarratedProjector(Projector):
         """Reads a customer's orders, and tells the stage whether and how long the read had to wait."""
         member = self._host
         missing = [order for order in unseen if order not in self.model.get(customer, {})]
-        asked_ms, waits = member.tasks.now_ms, bool(missing) and member.settings.wait_for_position
+        asked_ms = member.tasks.now_ms
+        waits = bool(missing) and member.settings.wait_for_position
         if waits:
             member.stage.on_read_held(member.name, missing)
         states = await super()._read(customer, unseen, limit)
@@ -90,12 +92,14 @@ def _show_up_before_crash(step: Step, following: Step, vote_snapshots: Mapping[f
     A crash at a failpoint happens in the same instant as the step before it, whose snapshot would show the
     member as down. `vote_snapshots` has the state at each vote, by time, and so before such a crash.
     """
-    members, state = list(step.members), step.state
+    members = list(step.members)
+    state = step.state
     for index, member in enumerate(members):
         if following.text == f"{member.name} crashes.":
             members[index] = replace(member, state="up")
             if snapshot := vote_snapshots.get(step.at_ms):
-                members[index], state = snapshot.members[index], snapshot.state
+                members[index] = snapshot.members[index]
+                state = snapshot.state
     return replace(step, members=tuple(members), state=state)
 
 
@@ -194,7 +198,8 @@ class ShopStage(HostedStage):
         if coordinator not in self.simulation.protocols:
             return
         logged = set(map(parse_order_id, self.simulation.protocols[coordinator].table))
-        before, self._records[coordinator] = self._records.get(coordinator, set()), logged
+        before = self._records.get(coordinator, set())
+        self._records[coordinator] = logged
         for order in sorted(logged - before):
             text = f"{coordinator} writes the commit record for {order} to the log on its disk."
             self._write_texts.add(text)
@@ -213,14 +218,16 @@ class ShopStage(HostedStage):
 
         With a log, also keeps the first projector's read model for the run's facts.
         """
-        model, position = self.adapter.get_read_model(name), delivery.number + 1
+        model = self.adapter.get_read_model(name)
+        position = delivery.number + 1
         self.adapter.tracker.on_applied(name, position)
         # In a queue a message has no position, only a number for its acknowledgement.
         is_log = self.simulation.settings.messages == "log"
         if is_log and name == min(self.adapter.projectors):
             self._models.append(shop_facts.ModelState(self.adapter.projectors[name], position, model))
         if "model" in self.experiment.show:
-            order, kind = delivery.envelope.order, delivery.envelope.kind
+            order = delivery.envelope.order
+            kind = delivery.envelope.kind
             event = f"the event at offset {delivery.number}" if is_log else f"an event about {order.id}"
             text = f"{name} applies {event}. Its read model now has {format_states(model)}."
             others = sorted(self.adapter.projectors.keys() - {name})
@@ -323,7 +330,8 @@ class ShopStage(HostedStage):
         Every request that did not succeed gets the unknown outcome `info`.
         """
         command, customer, *arguments = call.words
-        succeeded, is_read = call.outcome == "ok", command == "ORDERS"
+        succeeded = call.outcome == "ok"
+        is_read = command == "ORDERS"
         result = call.result if succeeded else None
         return Operation(
             index=len(self._operations) + 1,

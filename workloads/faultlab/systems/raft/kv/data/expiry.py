@@ -61,7 +61,9 @@ class Condition(IntEnum):
     LT = 8
 
 
-_KEEP, _AFTER, _AT = int(DeadlineKind.KEEP), int(DeadlineKind.AFTER), int(DeadlineKind.AT)
+_KEEP = int(DeadlineKind.KEEP)
+_AFTER = int(DeadlineKind.AFTER)
+_AT = int(DeadlineKind.AT)
 _SET_OPTIONS = {b"EX": (_AFTER, 1000), b"PX": (_AFTER, 1), b"EXAT": (_AT, 1000), b"PXAT": (_AT, 1)}
 _CONDITIONS = {condition.name.encode(): int(condition) for condition in Condition}
 _NX, _XX, _GT, _LT = map(int, Condition)
@@ -80,7 +82,10 @@ def _prepare_set(args: list[bytes]) -> Prepared:
     if len(args) == 3:
         return prepare_plain_set(args)
     _, key, value, *options = args
-    flags, when, amount_ms, position = 0, -1, 0, 0
+    flags = 0
+    when = -1
+    amount_ms = 0
+    position = 0
     while position < len(options):
         option = options[position].upper()
         position += 1
@@ -98,7 +103,8 @@ def _prepare_set(args: list[bytes]) -> Prepared:
             amount = _parse_ms("set", options[position], expiry_option[1], min_ms=1)
             if isinstance(amount, str):
                 return amount
-            when, amount_ms = expiry_option[0], amount
+            when = expiry_option[0]
+            amount_ms = amount
             position += 1
     if flags and flags not in ALL_SET_FLAGS:
         return error_line("ERR syntax error: NX and XX exclude each other")

@@ -35,7 +35,8 @@ class KeyIndex:
         """Indexes the next batch of keys; returns whether the index is complete."""
         step = self._unindexed[-_STEP_KEYS:]
         del self._unindexed[-_STEP_KEYS:]
-        buckets, crc = self._buckets, zlib.crc32
+        buckets = self._buckets
+        crc = zlib.crc32
         for key in step:
             buckets[crc(key) % BUCKETS].append(key)
         self.size += len(step)

@@ -111,7 +111,8 @@ class Keyspace(dict[bytes, Value]):
         """Returns whether a key would expire at log time `now_ms`, and drops outdated deadlines from the
         front of the queue.
         """
-        queue, expires = self._queue, self.expires
+        queue = self._queue
+        expires = self.expires
         while queue and queue[0][0] <= now_ms:
             deadline_ms, key = queue[0]
             if expires.get(key) == deadline_ms:

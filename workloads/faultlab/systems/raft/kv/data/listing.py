@@ -55,7 +55,9 @@ def _prepare_scan(args: list[bytes]) -> Prepared:
     _, cursor, *options = args
     if not cursor.isdigit() or len(cursor) > 20:
         return _INVALID_CURSOR
-    pattern, count, kind = b"*", _DEFAULT_COUNT, b""
+    pattern = b"*"
+    count = _DEFAULT_COUNT
+    kind = b""
     if len(options) % 2:
         return SYNTAX_ERROR
     for option, value in zip(options[::2], options[1::2], strict=True):

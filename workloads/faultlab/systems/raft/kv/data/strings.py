@@ -44,8 +44,13 @@ class SetFlags(IntEnum):
     GET = 4
 
 
-_SET, _INCR, _CAS, _MSET = int(Op.SET), int(Op.INCR), int(Op.CAS), int(Op.MSET)
-_NX, _XX, _GET = int(SetFlags.NX), int(SetFlags.XX), int(SetFlags.GET)
+_SET = int(Op.SET)
+_INCR = int(Op.INCR)
+_CAS = int(Op.CAS)
+_MSET = int(Op.MSET)
+_NX = int(SetFlags.NX)
+_XX = int(SetFlags.XX)
+_GET = int(SetFlags.GET)
 _SET_FLAGS = {b"NX": _NX, b"XX": _XX, b"GET": _GET}
 ALL_SET_FLAGS = (1, 2, 4, 5, 6)
 """The valid combinations of `SetFlags`. NX and XX exclude each other."""

@@ -124,9 +124,12 @@ class InstrumentedStorage:
         """Starts a sync. Once the disk completes it, reports the entries, hard state and snapshot recorded
         before the sync as durable, and calls `done`.
         """
-        entries, self._entries = self._entries, []
-        state, self._state = self._state, None
-        installed, self._installed = self._installed, None
+        entries = self._entries
+        self._entries = []
+        state = self._state
+        self._state = None
+        installed = self._installed
+        self._installed = None
 
         def on_synced() -> None:
             self._on_synced(entries, state, installed)

@@ -301,7 +301,8 @@ class Observer:
         """Updates the view's configuration, traces the change, and records its coverage marks."""
         old, new = view.configuration, event.configuration
         assert new is not None
-        view.previous_configuration, view.configuration = old, new
+        view.previous_configuration = old
+        view.configuration = new
         index = event.index or 0
         if index < view.configuration_index:
             self._marks.reach("configuration taken back")

@@ -136,7 +136,8 @@ class SafetyChecker:
         log.write(entries)
         previous_term = log.term(entries[0].index - 1) or 0
         for entry in entries:
-            index, term = entry.index, entry.term
+            index = entry.index
+            term = entry.term
             first_previous, first_data, first_kind = known.setdefault(
                 (index, term), (previous_term, entry.data, entry.kind)
             )
@@ -154,7 +155,8 @@ class SafetyChecker:
         A member whose data has a different uuid has lost its state. Peers must refuse it; see
         `report_revived`.
         """
-        snapshot, entries = recovered.snapshot, recovered.entries
+        snapshot = recovered.snapshot
+        entries = recovered.entries
         log = ShadowLog(snapshot.index, snapshot.term, entries)
         durable = self._members.get(member)
         if durable is not None and durable.uuid == recovered.uuid:

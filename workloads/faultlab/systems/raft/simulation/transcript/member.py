@@ -59,7 +59,8 @@ class TranscriptMember:
 
     def format_status(self) -> str:
         """Describes the role and the durable state in one line."""
-        core, meta = self.core, self._snapshot
+        core = self.core
+        meta = self._snapshot
         snapshot = f"snapshot={meta.index}@{meta.term} " if meta.index else ""
         return (
             f"{self.name} {core.role:9} term={core.term} vote={self._hard_state.vote or '-'}"
@@ -79,7 +80,8 @@ class TranscriptMember:
         for chunk in ready.received:
             self._incoming = self._incoming[: chunk.offset] + chunk.data
         if ready.snapshot is not None:
-            self._snapshot, self._log = ready.snapshot, []
+            self._snapshot = ready.snapshot
+            self._log = []
             self._snapshot_files[ready.snapshot.index] = self._incoming
             self._restore()
         if ready.hard_state is not None:

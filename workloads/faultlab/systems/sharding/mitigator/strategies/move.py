@@ -51,7 +51,8 @@ def _propose_copy(
     outside = snapshot.sort_coolest_first(snapshot.measured.keys() - set(members))
     if not outside:
         return
-    node, load = outside[0], snapshot.get_leader_load(shard)
+    node = outside[0]
+    load = snapshot.get_leader_load(shard)
     yield Proposal(
         mitigation="move",
         action=MoveShard(shard.shard, (node, *(member for member in members if member != spot.node))),

@@ -33,7 +33,8 @@ def propose_read_replicas(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitig
     if not movable_reads:
         return
     shard = max(movable_reads, key=lambda shard_id: movable_reads[shard_id])
-    placement, leader_reads = snapshot.map.shards[shard], movable_reads[shard]
+    placement = snapshot.map.shards[shard]
+    leader_reads = movable_reads[shard]
     followers = [node for node in placement.nodes if node != spot.node]
     for readers in range(placement.readers + 1, len(followers) + 1):
         # The leader and the read replicas share the shard's reads evenly, before and after.

@@ -30,7 +30,8 @@ def propose_scatter(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation
     """
     if spot.kind != "frontier" or spot.shard is None or spot.key is None:
         return
-    shard, prefix = snapshot.shards[spot.shard], spot.key.rstrip(DIGITS)
+    shard = snapshot.shards[spot.shard]
+    prefix = spot.key.rstrip(DIGITS)
     number = spot.key[len(prefix) :]
     if not number or len(snapshot.rules) >= MAX_RULES:
         return

@@ -61,11 +61,13 @@ class HotKeyCache:
             del self._entries[next(iter(self._entries))]
 
         def on_reply(result: Result) -> None:
-            entry.result, entry.has_result = result, True
+            entry.result = result
+            entry.has_result = True
             if is_error(result) and self._entries.get(command) is entry:
                 del self._entries[command]
             slot.resolve(result, None, None)
-            waiting, entry.waiting = entry.waiting, []
+            waiting = entry.waiting
+            entry.waiting = []
             is_fresh = self._time_s() - entry.requested_s <= max_age_s
             for other in waiting:
                 if is_fresh or is_error(result):

@@ -81,7 +81,8 @@ class SubShardedCounters:
         Commands in `_FAN_OUTS` go to all sub-shards, a SET first deletes the other sub-shards, and other
         reads go to the key itself.
         """
-        names, args = list_sub_shard_names(space, rule), _decode(command)
+        names = list_sub_shard_names(space, rule)
+        args = _decode(command)
         op = args[0]
         if op == Op.INCR:
             name = self._choose_sub_shard(names) if rule.written and self._is_confirmed(rule) else rule.key
@@ -109,7 +110,8 @@ class SubShardedCounters:
 
     def _request_confirmation(self, rule: SubSharded, now_s: float) -> None:
         """Asks each node that serves the key whether it knows the rule; records `now_s` once all confirm."""
-        router, question = self._shards.router, IF_RULE_KNOWN + _encode((Op.EXISTS, rule.key))
+        router = self._shards.router
+        question = IF_RULE_KNOWN + _encode((Op.EXISTS, rule.key))
         servers = router.find_servers(rule.key)
         pending = set(servers)
 

@@ -31,7 +31,8 @@ class HotKeyDispatcher:
         cached = self._router.rule_book.cached.get(key)
         if cached is None or request.kind is not Kind.READ:
             return self._handle_relocated(request.kind, request.command, key, request.slot)
-        kind, command = request.kind, request.command
+        kind = request.kind
+        command = request.command
 
         def fetch(slot: Slot) -> None:
             if not self._handle_relocated(kind, command, key, slot):
@@ -45,7 +46,8 @@ class HotKeyDispatcher:
 
     def _handle_relocated(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> bool:
         """Handles a request for a sub-sharded or scattered key; returns False for any other key."""
-        rule, current = self._router.rule_book.find_relocating_rule(key), self._maps.current
+        rule = self._router.rule_book.find_relocating_rule(key)
+        current = self._maps.current
         if rule is None or current is None:
             return False
         if isinstance(rule, SubSharded):

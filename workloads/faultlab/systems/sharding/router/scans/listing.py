@@ -88,7 +88,8 @@ def restore_client_keys(
     """
     if isinstance(result, str):
         return result
-    pattern, prefixes = args[1 if args[0] == Op.KEYS else 2], args[-1]
+    pattern = args[1 if args[0] == Op.KEYS else 2]
+    prefixes = args[-1]
     matches = compile_glob(pattern).fullmatch
     allowed_prefixes = (b"",) if prefixes is None else tuple(prefixes)
     names = result if args[0] == Op.KEYS else result[1]

@@ -87,7 +87,8 @@ class NodeKeyLister:
         """Corrects a number of stored names so that each sub-sharded counter counts once, and replies with
         it.
         """
-        current, rules = self._maps.current, self._router.rule_book.counters.values()
+        current = self._maps.current
+        rules = self._router.rule_book.counters.values()
         if is_error(size) or current is None or not rules:
             reply(size)
             return

@@ -125,7 +125,8 @@ class RangeCommands:
                         rows.pop(key, None)
                         if total is not None:
                             rows[key] = [key, total] if values else [key]
-                keys, next_key = sorted(rows), page.next
+                keys = sorted(rows)
+                next_key = page.next
                 if len(keys) > limit:
                     next_key = keys[limit]
                 cursor = END_CURSOR if next_key is None else make_cursor(next_key)

@@ -51,7 +51,8 @@ class RangeRead:
     def advance(self) -> None:
         """Queries the next shard, or all shards if keys are hashed."""
         current = self._maps.current
-        region, end = EVERYTHING[0], self._end
+        region = EVERYTHING[0]
+        end = self._end
         self._next = None
         if current is not None and current.space.kind == "keys":
             owned = current.ranges_of(current.make_shard_finder()(self._start))

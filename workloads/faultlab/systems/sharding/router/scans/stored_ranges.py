@@ -59,7 +59,9 @@ class CounterCorrections:
 
         `values` are those of `key_args`. `total` selects the sum instead of the count.
         """
-        inside, correction, offset = Interval(start, end), 0, 0
+        inside = Interval(start, end)
+        correction = 0
+        offset = 0
         for key, names in self._names:
             sub_shard_values = values[offset : offset + len(names)]
             offset += len(names)
