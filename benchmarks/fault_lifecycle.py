@@ -80,10 +80,11 @@ class Bench:
     def agent(self) -> list[psutil.Process]:
         """The embedded world's agent, then its workers; nothing on a cluster."""
         world = None if self.options.context or self.options.kubeconfig else lab.find_running()
-        for process in psutil.Process(world.pid).children(recursive=True) if world else ():
-            with contextlib.suppress(psutil.NoSuchProcess):
-                if any(word.endswith("/faultlab-agent") for word in process.cmdline()[:2]):
-                    return [process, *process.children(recursive=True)]
+        if world:
+            for process in psutil.Process(world.pid).children(recursive=True):
+                with contextlib.suppress(psutil.NoSuchProcess):
+                    if any(word.endswith("/faultlab-agent") for word in process.cmdline()[:2]):
+                        return [process, *process.children(recursive=True)]
         return []
 
 

@@ -136,8 +136,9 @@ async def idle_cost(lab: NetworkLab) -> dict[str, float]:
     for second in range(seconds):
         next_second = asyncio.create_task(asyncio.sleep(1))
         await lab.inject(*faults)
-        for fault in () if second % FAULT.measure_every_s else faults:
-            await lab.measure(fault)
+        if not second % FAULT.measure_every_s:
+            for fault in faults:
+                await lab.measure(fault)
         await next_second
     return {"agentAndShaperCpuPercent": 100 * meter.read_s() / seconds}
 

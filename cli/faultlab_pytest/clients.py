@@ -50,8 +50,9 @@ def _redirect_environment(patch: pytest.MonkeyPatch, kubeconfig: Path) -> None:
     patch.setenv("KUBECACHEDIR", str(kubeconfig.with_name("cache")))  # kubectl would fill ~/.kube/cache.
     if any(name.lower() in ("https_proxy", "http_proxy", "all_proxy") for name in os.environ):
         direct = os.environ.get("no_proxy") or os.environ.get("NO_PROXY")
-        for name in ("no_proxy", "NO_PROXY") if direct != "*" else ():
-            patch.setenv(name, f"{direct},127.0.0.1" if direct else "127.0.0.1")
+        if direct != "*":
+            for name in ("no_proxy", "NO_PROXY"):
+                patch.setenv(name, f"{direct},127.0.0.1" if direct else "127.0.0.1")
 
 
 def _find_cached_settings() -> Iterator[tuple[Any, str]]:

@@ -112,13 +112,19 @@ def _format_proof(evidence: Any) -> Iterator[str]:
             yield f"{table.title}:"
             yield from (f"  {' | '.join(row)}" for row in (table.heads, *table.rows))
         return
-    for entries in evidence.values() if isinstance(evidence, Mapping) else ():
-        if isinstance(entries, list) and all(isinstance(entry, Mapping) for entry in entries):
-            shown = entries
-            if len(entries) > MAX_LINES:  # A window of operations ends with the one that cannot be ordered.
-                shown = [*entries[: MAX_LINES // 2], None, *entries[-MAX_LINES // 2 :]]
-            for entry in shown:
-                yield _format_entry(entry) if entry else f"... {len(entries) - MAX_LINES} more in the report"
+    if isinstance(evidence, Mapping):
+        for entries in evidence.values():
+            if isinstance(entries, list) and all(isinstance(entry, Mapping) for entry in entries):
+                shown = entries
+                # A window of operations ends with the one that cannot be ordered.
+                if len(entries) > MAX_LINES:
+                    shown = [*entries[: MAX_LINES // 2], None, *entries[-MAX_LINES // 2 :]]
+                for entry in shown:
+                    yield (
+                        _format_entry(entry)
+                        if entry
+                        else f"... {len(entries) - MAX_LINES} more in the report"
+                    )
 
 
 def _format_entry(entry: Mapping[str, Any]) -> str:

@@ -256,14 +256,15 @@ class ContainerFinder:
         """
         # The process with the lowest rank wins.
         best: dict[PodRef, tuple[tuple[bool, bool, int, int], Container]] = {}
-        for pid, start_ticks, member in self._iter_container_processes() if pods else ():
-            for pod in pods:
-                container_id = strip_scheme(pod.container_id)
-                is_in_container = container_id in member.containers
-                if is_in_container or (pod.uid and pod.uid == member.pod):
-                    rank = (self._is_in_node_network(pid), not is_in_container, start_ticks, pid)
-                    if pod not in best or rank < best[pod][0]:
-                        best[pod] = rank, Container(container_id, pid, start_ticks)
+        if pods:
+            for pid, start_ticks, member in self._iter_container_processes():
+                for pod in pods:
+                    container_id = strip_scheme(pod.container_id)
+                    is_in_container = container_id in member.containers
+                    if is_in_container or (pod.uid and pod.uid == member.pod):
+                        rank = (self._is_in_node_network(pid), not is_in_container, start_ticks, pid)
+                        if pod not in best or rank < best[pod][0]:
+                            best[pod] = rank, Container(container_id, pid, start_ticks)
         if len(self._by_id) > MAX_CONTAINERS:
             self._by_id.clear()
         for (in_node_network, is_only_in_pod, *_), container in best.values():

@@ -136,10 +136,11 @@ class DataRule:
                 dependents=dependents,
             )
         )
-        for workload, harm in list(harms) if is_written else ():
-            is_restart = harm in (Harm.KILL, Harm.REPLACEMENT)
-            if workload and is_restart and self._get_permission(workload) not in ("created", "granted"):
-                harms += [(member, harm) for member in self.members]
+        if is_written:
+            for workload, harm in list(harms):
+                is_restart = harm in (Harm.KILL, Harm.REPLACEMENT)
+                if workload and is_restart and self._get_permission(workload) not in ("created", "granted"):
+                    harms += [(member, harm) for member in self.members]
         for workload, harm in harms:
             if workload is None and not self.allows_data_loss:
                 return Refusal(None, harm)
@@ -185,21 +186,25 @@ class DataRule:
         Docker keeps such a file when it restarts a container and Kubernetes does not, so its loss would be no
         bug of the application.
         """
-        for searched in self.search.list_history(workload) if self.is_copy and self.search else ():
-            data = searched.data or ContainerData()
-            pod = workload.pods[-1]
-            container = get_container_spec(pod, searched.name)
-            # A known store has its data in database files.
-            for file in data.files if workload.store else (*data.files, *data.plain_files):
-                if find_mount(pod, container, file.path, file.mount).lifetime is Lifetime.CONTAINER:
-                    return file.path
+        if self.is_copy and self.search:
+            for searched in self.search.list_history(workload):
+                data = searched.data or ContainerData()
+                pod = workload.pods[-1]
+                container = get_container_spec(pod, searched.name)
+                # A known store has its data in database files.
+                for file in data.files if workload.store else (*data.files, *data.plain_files):
+                    if find_mount(pod, container, file.path, file.mount).lifetime is Lifetime.CONTAINER:
+                        return file.path
         return None
 
     def _may_have_container_file(self, workload: Workload) -> bool:
         """Returns whether a copy's workload has a file outside its volumes, or could not be searched."""
-        for searched in self.search.search(workload) if self.is_copy and self.search else ():
-            if searched.data and (searched.data.error is not None or "/" in searched.data.unfinished_mounts):
-                return True
+        if self.is_copy and self.search:
+            for searched in self.search.search(workload):
+                if searched.data and (
+                    searched.data.error is not None or "/" in searched.data.unfinished_mounts
+                ):
+                    return True
         return self.find_container_file(workload) is not None
 
     def _get_permission(self, workload: Workload) -> Permission:
@@ -274,9 +279,10 @@ def _list_in_container(
                 f"{point} in container {container['name']} could not be searched completely",
             )
     # A store's other volumes have its sockets, settings and backups.
-    for mount in () if is_server else list_mounts(pod, container):
-        if not (mount.kind == "emptyDir" and mount.path in _SCRATCH_FOLDERS):
-            yield DataHint("volume", mount.lifetime, f"it can write {_locate(mount)}")
+    if not is_server:
+        for mount in list_mounts(pod, container):
+            if not (mount.kind == "emptyDir" and mount.path in _SCRATCH_FOLDERS):
+                yield DataHint("volume", mount.lifetime, f"it can write {_locate(mount)}")
 
 
 def _list_in_store(

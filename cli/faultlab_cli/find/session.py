@@ -191,15 +191,20 @@ class Session:
     def _omit_lost_container_files(self, observation: Observation, restarted: Collection[str]) -> Observation:
         """Returns the observation without its lost data, if a crash took files that Docker would keep."""
         has_crashed = any(violation.check == RESTARTS for violation in observation.violations)
-        for member in self._subject.members if has_crashed and observation.proofs else ():
-            may_lose_data = self._allows_data_loss or member.name in self._subject.disposable
-            if member.name in restarted and not may_lose_data and self.data_rule.find_container_file(member):
-                self._results.add_note(
-                    f"Data that was lost in a crash is no finding, because {member.name} writes files that "
-                    "only Docker keeps in a restart."
-                )
-                others = [violation for violation in observation.violations if not violation.is_proof]
-                return replace(observation, violations=others)
+        if has_crashed and observation.proofs:
+            for member in self._subject.members:
+                may_lose_data = self._allows_data_loss or member.name in self._subject.disposable
+                if (
+                    member.name in restarted
+                    and not may_lose_data
+                    and self.data_rule.find_container_file(member)
+                ):
+                    self._results.add_note(
+                        f"Data that was lost in a crash is no finding, because {member.name} writes files "
+                        "that only Docker keeps in a restart."
+                    )
+                    others = [violation for violation in observation.violations if not violation.is_proof]
+                    return replace(observation, violations=others)
         return observation
 
     def replace_subject(self, subject: Subject) -> None:

@@ -164,11 +164,12 @@ class Sampler:
             if choice != {"type": "null"}
         ]
         parts = [*schema.pop("allOf", ()), *choices[:1]]
-        for reference in parts if depth < MAX_DEPTH else ():
-            part = self._merge(reference, depth + 1)
-            schema = part | schema
-            schema["properties"] = part.get("properties", {}) | schema.get("properties", {})
-            schema["required"] = {*part.get("required", ()), *schema.get("required", ())}
+        if depth < MAX_DEPTH:
+            for reference in parts:
+                part = self._merge(reference, depth + 1)
+                schema = part | schema
+                schema["properties"] = part.get("properties", {}) | schema.get("properties", {})
+                schema["required"] = {*part.get("required", ()), *schema.get("required", ())}
         return schema
 
     def _sample(self, node: Any, name: str, example: Any, parents: tuple[Any, ...] = ()) -> Any:

@@ -37,9 +37,10 @@ def fetch(operator: OperatorPod, base: str, names: Iterable[str], folder: Path) 
             (folder / name).unlink(missing_ok=True)
         for name in names:
             operator.fetch(f"{base}/artifacts/{name}", folder / name, token)
-        for name in TOKEN_ONLY_FILES if token else ():
-            with suppress(ApiError):  # The run has no such file, or the key has just been rotated.
-                operator.fetch(f"{base}/artifacts/{name}", folder / name, token)
+        if token:
+            for name in TOKEN_ONLY_FILES:
+                with suppress(ApiError):  # The run has no such file, or the key has just been rotated.
+                    operator.fetch(f"{base}/artifacts/{name}", folder / name, token)
     except OSError as error:
         raise CliError(f"{folder}: {error.strerror or error}; choose another folder with --out") from error
 

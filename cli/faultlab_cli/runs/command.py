@@ -201,8 +201,9 @@ class RunCommand:
             run = stack.enter_context(
                 open_world(scenarios, self.target, self.console, open_page=self.open_page, keep=self.keep)
             )
-            for scenario in scenarios if self.headers else ():
-                self._supply_headers(scenario, stack)
+            if self.headers:
+                for scenario in scenarios:
+                    self._supply_headers(scenario, stack)
             yield run
 
     def _supply_headers(self, scenario: Document, stack: ExitStack) -> None:

@@ -88,9 +88,10 @@ def parse_selection(target: Target, query: Mapping[str, str]) -> Selection:
     fields = query.get("fieldSelector") or None
     if target.name is not None:
         fields = f"metadata.name={target.name}"
-    for path, _, _ in parse_field_terms(fields) if fields else ():
-        if path not in ("metadata.name", "metadata.namespace") and path not in target.resource.selectable:
-            raise BadRequest(_describe_unknown_field(target.resource, path))
+    if fields:
+        for path, _, _ in parse_field_terms(fields):
+            if path not in ("metadata.name", "metadata.namespace") and path not in target.resource.selectable:
+                raise BadRequest(_describe_unknown_field(target.resource, path))
     return Selection.parse(target.namespace, query.get("labelSelector"), fields)
 
 

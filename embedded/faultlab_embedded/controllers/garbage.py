@@ -61,8 +61,9 @@ class GarbageCollector:
         meta = obj["metadata"]
         uid = meta["uid"]
         old = self._nodes.pop(uid, None)
-        for owner in old.owners if old else ():
-            self._dependents.get(owner, set()).discard(uid)
+        if old:
+            for owner in old.owners:
+                self._dependents.get(owner, set()).discard(uid)
         if event == "DELETED":
             affected = [*self._dependents.pop(uid, ()), *(old.owners if old else ())]
             return [("", other) for other in affected]

@@ -97,16 +97,17 @@ def _iter_draining_backends(
 ) -> Iterator[Backend]:
     """Yields a backend for each draining pod that the Service selects, in the address's IP family."""
     selector = service["spec"].get("selector")
-    for pod in draining if selector else ():
-        labels = pod["metadata"].get("labels") or {}
-        pod_address = pod["status"].get("podIP", "")
-        is_selected = get_key(pod)[0] == get_key(service)[0] and selector.items() <= labels.items()
-        if (
-            is_selected
-            and _is_same_family(pod_address, address)
-            and (target := resolve_service_port(port, pod))
-        ):
-            yield Backend(pod_address, target["port"])
+    if selector:
+        for pod in draining:
+            labels = pod["metadata"].get("labels") or {}
+            pod_address = pod["status"].get("podIP", "")
+            is_selected = get_key(pod)[0] == get_key(service)[0] and selector.items() <= labels.items()
+            if (
+                is_selected
+                and _is_same_family(pod_address, address)
+                and (target := resolve_service_port(port, pod))
+            ):
+                yield Backend(pod_address, target["port"])
 
 
 def _is_in_range(address: str, subnet: str) -> bool:

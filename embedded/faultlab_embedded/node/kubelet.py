@@ -114,9 +114,10 @@ class Kubelet:
         self._context.claims.sweep()
         for folder in ("pods", "logs"):
             root = self._context.home / folder
-            for directory in root.iterdir() if root.is_dir() else ():
-                if directory.name.rpartition("_")[2] not in pod_uids:
-                    shutil.rmtree(directory, ignore_errors=True)
+            if root.is_dir():
+                for directory in root.iterdir():
+                    if directory.name.rpartition("_")[2] not in pod_uids:
+                        shutil.rmtree(directory, ignore_errors=True)
 
     # Events
 

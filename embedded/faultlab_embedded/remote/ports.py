@@ -240,8 +240,9 @@ class SpdyForwarder:
     def _forget(self, request_id: str) -> None:
         """Removes a finished connection and its two streams from the lookup tables."""
         pair = self._pairs.pop(request_id, None)
-        for stream in pair.streams.values() if pair else ():
-            self._by_stream.pop(stream, None)
+        if pair:
+            for stream in pair.streams.values():
+                self._by_stream.pop(stream, None)
 
 
 class _ChannelPair:

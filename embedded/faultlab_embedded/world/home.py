@@ -214,13 +214,14 @@ class WorldHome:
 
     def purge(self) -> None:
         """Removes all state of a world that is gone; its log stays."""
-        for entry in self.path.iterdir() if self.path.is_dir() else ():
-            if entry.name in _KEPT_BY_PURGE:
-                continue
-            if entry.is_dir() and not entry.is_symlink():
-                shutil.rmtree(entry, ignore_errors=True)
-            else:
-                entry.unlink(missing_ok=True)
+        if self.path.is_dir():
+            for entry in self.path.iterdir():
+                if entry.name in _KEPT_BY_PURGE:
+                    continue
+                if entry.is_dir() and not entry.is_symlink():
+                    shutil.rmtree(entry, ignore_errors=True)
+                else:
+                    entry.unlink(missing_ok=True)
 
     def read_log_tail(self, lines: int = 15) -> str:
         """Returns the last lines of the world's log, for error messages; "" if there is no log."""

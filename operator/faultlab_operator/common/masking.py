@@ -312,8 +312,9 @@ def _walk_fields(node: Any) -> Iterator[tuple[str, Any]]:
     if isinstance(node, Mapping):
         yield from node.items()
         node = list(node.values())
-    for child in node if isinstance(node, list | tuple) else ():
-        yield from _walk_fields(child)
+    if isinstance(node, list | tuple):
+        for child in node:
+            yield from _walk_fields(child)
 
 
 def _find_locustfiles(document: Any) -> list[Mapping[str, Any]]:

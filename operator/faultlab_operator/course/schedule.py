@@ -132,8 +132,9 @@ class FollowedTransactions:
         for _, transaction, sent, _ in past:
             name = self._names[transaction.index]
             # The history does not have the results of an aborted transaction.
-            for key, entries in sent.reads if transaction.outcome == "ok" else ():
-                views[name, key] = Cell(text="false" if entries else "true")
+            if transaction.outcome == "ok":
+                for key, entries in sent.reads:
+                    views[name, key] = Cell(text="false" if entries else "true")
             if sent.writes:
                 views[name, sent.writes] = Cell(text="false", detail="its own write", tone="warn")
             if sent.statement.sql == "COMMIT":

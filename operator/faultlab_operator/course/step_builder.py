@@ -132,9 +132,10 @@ class StepBuilder:
     def _iter_cut_links(self, at_ns: int) -> Iterator[tuple[str, str]]:
         """Yields the short names of source and target for each link that a fault cuts at `at_ns`."""
         for fault in self._run.faults:
-            for edge in fault.record.cut_edges if fault.start_ns <= at_ns < fault.end_ns else ():
-                # Only the load's pod is at the end of a link without being a member.
-                yield self._names.get(edge.source, CLIENTS), self._names.get(edge.target, CLIENTS)
+            if fault.start_ns <= at_ns < fault.end_ns:
+                for edge in fault.record.cut_edges:
+                    # Only the load's pod is at the end of a link without being a member.
+                    yield self._names.get(edge.source, CLIENTS), self._names.get(edge.target, CLIENTS)
 
     def _to_history_ns(self, at_ms: int) -> int:
         """Converts Unix milliseconds to nanoseconds since the start of the load."""

@@ -126,18 +126,19 @@ class RecordedRun:
         """
         record = self.record
         points: dict[str, LossPoint] = {}
-        for fault in record.faults if record.load_started_at else ():
-            if fault.onset and fault.injected_at:
-                onset_ns = to_history_ns(record, fault.onset)
-                removed = fault.replacement.removed if fault.replacement else ()
-                gone_times_ns = [to_history_ns(record, pod.gone_at) for pod in removed if pod.gone_at]
-                if gone_ns := max(gone_times_ns, default=0):
-                    points[fault.name] = LossPoint(gone_ns, gone_ns)
-                elif fault.action == "kill":
-                    killed_ns = max(onset_ns, to_history_ns(record, fault.injected_at))
-                    points[fault.name] = LossPoint(killed_ns, killed_ns)
-                elif fault.healed_at:
-                    points[fault.name] = LossPoint(to_history_ns(record, fault.healed_at), onset_ns)
+        if record.load_started_at:
+            for fault in record.faults:
+                if fault.onset and fault.injected_at:
+                    onset_ns = to_history_ns(record, fault.onset)
+                    removed = fault.replacement.removed if fault.replacement else ()
+                    gone_times_ns = [to_history_ns(record, pod.gone_at) for pod in removed if pod.gone_at]
+                    if gone_ns := max(gone_times_ns, default=0):
+                        points[fault.name] = LossPoint(gone_ns, gone_ns)
+                    elif fault.action == "kill":
+                        killed_ns = max(onset_ns, to_history_ns(record, fault.injected_at))
+                        points[fault.name] = LossPoint(killed_ns, killed_ns)
+                    elif fault.healed_at:
+                        points[fault.name] = LossPoint(to_history_ns(record, fault.healed_at), onset_ns)
         return points
 
     @cached_property

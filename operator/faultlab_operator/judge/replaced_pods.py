@@ -93,11 +93,12 @@ def describe_unready(unready: Sequence[UnreadyWorkload]) -> str:
 
 def build_replacement_tables(record: RunRecord) -> Iterator[TableRecord]:
     """Yields a table for each fault that replaced pods: which pods were removed, which followed, and when."""
-    for fault in record.faults if record.load_started_at else ():
-        if fault.replacement is not None and (rows := tuple(_iter_rows(record, fault.replacement))):
-            title = "Pods" if len(record.faults) == 1 else f"Pods under {fault.name}"
-            heads = ("pod", "workload", "what happened", "at", "outcome")
-            yield TableRecord(title, heads, rows, folded=len(rows) > MAX_NAMED)
+    if record.load_started_at:
+        for fault in record.faults:
+            if fault.replacement is not None and (rows := tuple(_iter_rows(record, fault.replacement))):
+                title = "Pods" if len(record.faults) == 1 else f"Pods under {fault.name}"
+                heads = ("pod", "workload", "what happened", "at", "outcome")
+                yield TableRecord(title, heads, rows, folded=len(rows) > MAX_NAMED)
 
 
 def _iter_rows(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, ...]]:

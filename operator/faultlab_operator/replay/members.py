@@ -135,8 +135,9 @@ class MemberTracker:
         warm_up_times = [
             event.wall_time for event in events if event.type == "PhaseChanged" and event.subject == "WarmUp"
         ]
-        for member in sorted(self._system_by_member.keys() - reporting) if warm_up_times else ():
-            yield RunEvent(0, warm_up_times[0], "member", "Started", "", subject=member)
+        if warm_up_times:
+            for member in sorted(self._system_by_member.keys() - reporting):
+                yield RunEvent(0, warm_up_times[0], "member", "Started", "", subject=member)
 
     def _build_document(self, name: str, at_ms: int, has_leader_role: bool) -> System:
         """Returns a system's document at a time, with the members in an outage marked unreachable."""

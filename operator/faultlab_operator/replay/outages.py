@@ -47,8 +47,9 @@ def find_outages(faults: Iterable[Sequence[Fault]], events: Sequence[RunEvent]) 
 def find_startup_outages(faults: Iterable[FaultRecord]) -> Iterator[Outage]:
     """Yields an outage for each replacement pod, from its appearance until it is Ready."""
     for fault in faults:
-        for pod in fault.replacement.successors if fault.replacement else ():
-            yield Outage(pod.name, parse_unix_ms(pod.seen_at) or 0, parse_unix_ms(pod.ready_at))
+        if fault.replacement:
+            for pod in fault.replacement.successors:
+                yield Outage(pod.name, parse_unix_ms(pod.seen_at) or 0, parse_unix_ms(pod.ready_at))
 
 
 def _find_pauses(member: str, onset_ms: int, steps: Sequence[Fault]) -> Iterator[Outage]:

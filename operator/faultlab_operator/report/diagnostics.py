@@ -53,10 +53,11 @@ def render_diagnostics(
     zero_ns = parse_wall_ns(run.record.load_started_at or run.record.started_at)
     errors: list[tuple[LoggedError, Markup]] = []
     room = MAX_TOTAL_TRACE_BYTES
-    for error in () if has_passed else findings.errors:
-        trace = clip(error.text, max(MIN_TRACE_BYTES, min(room, MAX_TRACE_BYTES)))
-        room -= len(trace.encode())
-        errors.append((error, trace))
+    if not has_passed:
+        for error in findings.errors:
+            trace = clip(error.text, max(MIN_TRACE_BYTES, min(room, MAX_TRACE_BYTES)))
+            room -= len(trace.encode())
+            errors.append((error, trace))
     details = render(
         "diagnostics.html",
         findings=findings,

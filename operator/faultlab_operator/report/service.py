@@ -54,8 +54,9 @@ class RequestCharts:
                 column.served += not request.problem
                 column.failed += request.failed
                 column.latencies_ms += [request.latency_ns / NS_PER_MS] * request.is_timed
-            for column in self._columns[first : last + 1] if request.hung else ():
-                column.hanging += 1
+            if request.hung:
+                for column in self._columns[first : last + 1]:
+                    column.hanging += 1
 
     def _to_column_index(self, time_ns: int) -> int:
         return (time_ns - self._start_ns) // self._width_ns

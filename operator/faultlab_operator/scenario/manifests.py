@@ -214,8 +214,9 @@ def list_fault_keys(scenario: Scenario) -> list[Key]:
     drawable = list_nemesis_faults()
     nemesis = scenario.spec.nemesis
     kinds_in_shapes: set[str] = set()
-    for name in nemesis.faults if nemesis else ():
-        kinds_in_shapes.update(step.kind for step in outline_steps(drawable[name]))
+    if nemesis:
+        for name in nemesis.faults:
+            kinds_in_shapes.update(step.kind for step in outline_steps(drawable[name]))
     drawn_kinds = sorted(kinds_in_shapes)
     keys: list[Key] = []
     for index, fault in enumerate(planned):

@@ -126,8 +126,9 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, observed: Observatio
     progress = progress.add_reason(observed.lost).note_pulling(now, is_pulling=bool(observed.awaited_images))
     if progress.phase in ("WarmUp", "Fault", "Heal", "Settle"):
         progress = progress.add_reason(observed.interference)
-    for change in observed.load.status.changes if observed.load.status is not None else ():
-        progress = progress.add_reason(change.message if change.from_outside else "")
+    if observed.load.status is not None:
+        for change in observed.load.status.changes:
+            progress = progress.add_reason(change.message if change.from_outside else "")
     context = _Context(name, spec, progress, observed, now)
     if progress.phase in _BEFORE_HEAL and (step := _plan_break_off(context)):
         return step

@@ -105,9 +105,10 @@ def _parse_edn_elements(stream: BinaryIO) -> Iterator[Record]:
     for line, element in _parse_elements(stream, partial(edn.parse, string=mark_as_quoted)):
         record = {name: element[name] for name in _EVENT_FIELDS if name in element}
         keys = [("key", record.get("key")), *list_keys(record.get("value"))]
-        for role, key in keys if record.get("process") != NEMESIS else ():
-            if isinstance(key, str) and kinds.setdefault((role, key), type(key)) is not type(key):
-                raise build_ambiguous_key_error(line, key, f":{key}")
+        if record.get("process") != NEMESIS:
+            for role, key in keys:
+                if isinstance(key, str) and kinds.setdefault((role, key), type(key)) is not type(key):
+                    raise build_ambiguous_key_error(line, key, f":{key}")
         if has_strings:
             # msgspec takes no subclass of str
             record = json.loads(json.dumps(record))

@@ -125,10 +125,9 @@ class HistoryReader:
             try:
                 event = decode(line)
             except (msgspec.DecodeError, UnicodeDecodeError) as error:
-                for record in (
-                    short_forms.expand(_parse_lenient_line(number, line, error)) if line.strip() else ()
-                ):
-                    yield number, self._convert_record(number, record)
+                if line.strip():
+                    for record in short_forms.expand(_parse_lenient_line(number, line, error)):
+                        yield number, self._convert_record(number, record)
                 continue
             if self._clock is not int:
                 self._check_clock(number, event.time)

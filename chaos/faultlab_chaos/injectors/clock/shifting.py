@@ -207,10 +207,12 @@ def _make_settings(note: Note, now: int, ahead: int) -> Settings:
     rate = note.drift_ppm * RATE_SCALE // 1_000_000
     moved = note.jump_ms * 1_000_000 + ((now - note.began) * rate >> 32)
     readings = [0] * CLOCK_COUNT
-    for clock in WALL_CLOCK_IDS if note.wall else ():
-        readings[clock] = now + _measure_offset_from_monotonic(clock) + moved
-    for clock in MONOTONIC_CLOCK_IDS if note.monotonic else ():
-        readings[clock] = now + _measure_offset_from_monotonic(clock) + ahead
+    if note.wall:
+        for clock in WALL_CLOCK_IDS:
+            readings[clock] = now + _measure_offset_from_monotonic(clock) + moved
+    if note.monotonic:
+        for clock in MONOTONIC_CLOCK_IDS:
+            readings[clock] = now + _measure_offset_from_monotonic(clock) + ahead
     return Settings(tuple(readings), now, rate, 0, ahead)
 
 

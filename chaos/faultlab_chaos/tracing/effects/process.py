@@ -97,11 +97,12 @@ class Throttle(Effect):
             return
         period_s = now - self._period_began
         used_s = self._meter.read_s()
-        for throttle in self._active if self._seen_stopped else ():
-            throttle.problem = ""
-            throttle.counters["seconds"] += period_s
-            throttle.counters["heldSeconds"] += self._held_s
-            throttle.counters["cpuSeconds"] += used_s
+        if self._seen_stopped:
+            for throttle in self._active:
+                throttle.problem = ""
+                throttle.counters["seconds"] += period_s
+                throttle.counters["heldSeconds"] += self._held_s
+                throttle.counters["cpuSeconds"] += used_s
         # The worker may wake late; the next periods make up for that.
         owed_s = self._owed_s + self._total_share * period_s - self._held_s
         self._owed_s = max(-PERIOD_S, min(PERIOD_S / 4, owed_s))

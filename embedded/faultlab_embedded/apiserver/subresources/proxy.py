@@ -147,12 +147,13 @@ class Proxy:
             )
         name = matching_ports[0].get("name", "")
         endpoints = self._registry.find("endpoints", namespace, address.name)
-        for subset in (endpoints.decode().get("subsets") or []) if endpoints else ():
-            for port in subset.get("ports") or ():
-                for ready in subset.get("addresses") or ():
-                    target_ref = ready.get("targetRef") or {}
-                    if port.get("name", "") == name and target_ref.get("kind") == "Pod":
-                        return self._build_base_url(namespace, target_ref["name"], port["port"])
+        if endpoints:
+            for subset in endpoints.decode().get("subsets") or []:
+                for port in subset.get("ports") or ():
+                    for ready in subset.get("addresses") or ():
+                        target_ref = ready.get("targetRef") or {}
+                        if port.get("name", "") == name and target_ref.get("kind") == "Pod":
+                            return self._build_base_url(namespace, target_ref["name"], port["port"])
         raise ServiceUnavailable(f'no endpoints available for service "{address.name}"')
 
     def _build_base_url(self, namespace: str, pod: str, port: str | int) -> str:

@@ -51,12 +51,13 @@ def parse_instructions(source: str) -> Iterator[Instruction]:
             options.append((option[1], option[2] or ""))
             text = text[option.end() :]
         heredoc = None
-        for _, end in _HEREDOC.findall(text) if keyword in ("RUN", "COPY", "ADD") else ():
-            heredoc = ""
-            for _, content in lines:
-                if content.strip() == end:
-                    break
-                heredoc += f"{content}\n"
+        if keyword in ("RUN", "COPY", "ADD"):
+            for _, end in _HEREDOC.findall(text):
+                heredoc = ""
+                for _, content in lines:
+                    if content.strip() == end:
+                        break
+                    heredoc += f"{content}\n"
         yield Instruction(number, keyword, options, text, heredoc)
 
 

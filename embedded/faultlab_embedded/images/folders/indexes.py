@@ -131,10 +131,11 @@ def read_pip_options(configurations: Iterable[str], variables: Mapping[str, str]
     settings: dict[str, str] = {}
     for section in ("global", "download", "wheel", "install"):
         for parser in parsers:
-            for key, value in parser.items(section) if parser.has_section(section) else ():
-                option = get_canonical_option("--" + key.replace("_", "-").removeprefix("--"))
-                if option and value:
-                    settings[option] = value
+            if parser.has_section(section):
+                for key, value in parser.items(section):
+                    option = get_canonical_option("--" + key.replace("_", "-").removeprefix("--"))
+                    if option and value:
+                        settings[option] = value
     settings |= {option: variables[name] for name, option in _VARIABLES.items() if variables.get(name)}
     options: list[Option] = []
     for option, value in settings.items():

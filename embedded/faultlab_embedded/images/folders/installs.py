@@ -209,8 +209,9 @@ class _InstallCommand:
         self.sources = [source for source in self.sources if source[0] != NO_INDEX]
         if len(earlier) > 1:
             self.index_hints.append("earlier commands use several different indexes")
-        for option, value in earlier[0] if earlier else ():
-            self._add_source(option, value)
+        if earlier:
+            for option, value in earlier[0]:
+                self._add_source(option, value)
 
     def check_earlier_installs(self) -> None:
         """Records the indexes from which earlier installs took any of this command's packages.

@@ -68,9 +68,10 @@ class ClaimStorage:
     def sweep(self) -> None:
         """Deletes the directories of claims that no longer exist, after a restart of the world."""
         claim_uids = {claim["metadata"]["uid"] for claim in self._registry.list("persistentvolumeclaims")}
-        for directory in self._root.iterdir() if self._root.is_dir() else ():
-            if directory.name not in claim_uids:
-                shutil.rmtree(directory, ignore_errors=True)
+        if self._root.is_dir():
+            for directory in self._root.iterdir():
+                if directory.name not in claim_uids:
+                    shutil.rmtree(directory, ignore_errors=True)
 
     def _bind(self, claim: Object) -> None:
         """Gives a claim a volume name, and marks it as Bound."""

@@ -20,15 +20,16 @@ def choose(fault: DiskFault, scope: Scope, _others: tuple[DiskFault, ...]) -> No
     """Writes the targets into the status. Raises Refusal if bits would be flipped outside a pod's volumes."""
     spec = fault.spec
     choose_containers(spec, fault.status, scope)
-    for name in fault.status.targets if spec.action.flip_bits else ():
-        if name in scope.pods and not _find_matching_volumes(fault, scope.pods[name]):
-            volumes = ", ".join(scope.pods[name].volumes) or "it has none"
-            (target_name,) = label_with_containers([name], fault.status.container_names)
-            raise Refusal(
-                "NotOnVolume",
-                f"bits are only flipped on a pod's own volumes, and {spec.path} is on none of "
-                f"{target_name}: write a path on a writable emptyDir or claim ({volumes})",
-            )
+    if spec.action.flip_bits:
+        for name in fault.status.targets:
+            if name in scope.pods and not _find_matching_volumes(fault, scope.pods[name]):
+                volumes = ", ".join(scope.pods[name].volumes) or "it has none"
+                (target_name,) = label_with_containers([name], fault.status.container_names)
+                raise Refusal(
+                    "NotOnVolume",
+                    f"bits are only flipped on a pod's own volumes, and {spec.path} is on none of "
+                    f"{target_name}: write a path on a writable emptyDir or claim ({volumes})",
+                )
 
 
 def _find_matching_volumes(fault: DiskFault, pod: PodLocation) -> tuple[str, ...]:

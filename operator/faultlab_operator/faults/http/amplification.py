@@ -98,12 +98,13 @@ def _iter_findings(
             yield _Finding("unknown", f"cannot be measured for {calls.calls}: {error}")
             continue
         # Mild faults must not make up for one that breaks the bound.
-        for span in during.spans if len(during.spans) > 1 else ():
-            with suppress(NotCounted):
-                observed = count_calls(calls, run, during._replace(spans=[span]))
-                finding = _compare(entry, calls, observed, usual)
-                if finding.result == "fail":
-                    yield finding
+        if len(during.spans) > 1:
+            for span in during.spans:
+                with suppress(NotCounted):
+                    observed = count_calls(calls, run, during._replace(spans=[span]))
+                    finding = _compare(entry, calls, observed, usual)
+                    if finding.result == "fail":
+                        yield finding
 
 
 def count_calls(calls: CallsRecord, run: JudgedRun, period: NamedPeriod) -> CallCounts:

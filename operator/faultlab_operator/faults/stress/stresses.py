@@ -19,13 +19,14 @@ def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -
     The agent checks in addition that the limit is enforced.
     """
     choose_containers(fault.spec, fault.status, scope)
-    for name in fault.status.targets if fault.spec.memory else ():
-        if name in scope.pods and not scope.pods[name].has_memory_limit:
-            (target,) = label_with_containers([name], fault.status.container_names)
-            raise Refusal(
-                "NoMemoryLimit",
-                f"{target} has no memory limit to protect its node: set resources.limits.memory",
-            )
+    if fault.spec.memory:
+        for name in fault.status.targets:
+            if name in scope.pods and not scope.pods[name].has_memory_limit:
+                (target,) = label_with_containers([name], fault.status.container_names)
+                raise Refusal(
+                    "NoMemoryLimit",
+                    f"{target} has no memory limit to protect its node: set resources.limits.memory",
+                )
 
 
 def injections(fault: StressFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:

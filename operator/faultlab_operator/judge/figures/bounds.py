@@ -56,10 +56,11 @@ class FigureChecks:
         is_within_bounds = float(entry.at_least or 0) <= value <= float(entry.at_most or "inf")
         message = f"{text}{ratio}; {describe_bounds(entry)} expected"
         record = CheckRecord(name, "pass" if is_within_bounds else "fail", 0, 0.0, message)
-        for period in entry.periods if not is_within_bounds and figure in _CPU_SENSITIVE else ():
-            windows = [Window(*_find_period_limits(self._run, period))]
-            if value and self._starvation.disturbs(windows):
-                return self._starvation.excuse(record, windows, f"during {period}")
+        if not is_within_bounds and figure in _CPU_SENSITIVE:
+            for period in entry.periods:
+                windows = [Window(*_find_period_limits(self._run, period))]
+                if value and self._starvation.disturbs(windows):
+                    return self._starvation.excuse(record, windows, f"during {period}")
         record = figure_value.add_to_record(record, _find_period_limits(self._run, during)[:1])
         if not baseline:
             return record

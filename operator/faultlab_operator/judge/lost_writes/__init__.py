@@ -125,8 +125,9 @@ def check_durability(
     )
     view = _make_pruned_view(operations)
     omitted = Counter[str | None]()
-    for stretch in view.omitted if view else ():
-        omitted[stretch.key] += stretch.writes
+    if view:
+        for stretch in view.omitted:
+            omitted[stretch.key] += stretch.writes
     results = map_keys(
         partial(_check_keys, quiet_from, lag_ns, omitted, loss_points),
         operations,

@@ -150,9 +150,10 @@ def _build_final_state(
         presence = {final.has_message(member, send) for member in final.members}
         if True in presence:
             disputed += False in presence
-            for member in final.members if False in presence else ():
-                if final.has_message(member, send) is False:
-                    lacking[member].append(send)
+            if False in presence:
+                for member in final.members:
+                    if final.has_message(member, send) is False:
+                        lacking[member].append(send)
             latest_kept_ns = send.start
             is_catching_up |= final.first_seen_ns[send.key, send.value] >= final_reads.last_part_ns
         elif False in presence:

@@ -140,12 +140,13 @@ def _compare(state: SteadyState, whole: Tally, bounds: Bounds, during: str) -> t
     On a service, mild faults must not make up for one that breaks the bound by itself.
     """
     finding = bounds.compare(whole, during)
-    for fault in whole.period.split() if state.is_service and finding.result == "pass" else ():
-        tally = Tally(fault, state.requests)
-        window = fault.windows[0]
-        if (alone := bounds.compare(tally, CHANGE if during == CHANGE else "fault")).result == "fail":
-            when = f"from {format_history_time(window.start_ns)} to {format_history_time(window.end_ns)}"
-            return tally, alone._replace(message=f"{when}, {alone.message}")
+    if state.is_service and finding.result == "pass":
+        for fault in whole.period.split():
+            tally = Tally(fault, state.requests)
+            window = fault.windows[0]
+            if (alone := bounds.compare(tally, CHANGE if during == CHANGE else "fault")).result == "fail":
+                when = f"from {format_history_time(window.start_ns)} to {format_history_time(window.end_ns)}"
+                return tally, alone._replace(message=f"{when}, {alone.message}")
     return whole, finding
 
 
@@ -308,10 +309,11 @@ def _judge_late_recovery(
         unstarved = state.measure_recoveries(state.unstarved, baseline)
         if all(state.unstarved.shorten_ns(recovery, state.record) <= limit_ns for recovery in unstarved):
             # A busy machine explains no silence.
-            for recovery in unstarved if state.is_service else ():
-                silent = state.silences.extend_recovery(recovery)
-                if silent.after_ns > max(limit_ns, recovery.after_ns):
-                    return _make_undecided_recovery(name, silent, expected)
+            if state.is_service:
+                for recovery in unstarved:
+                    silent = state.silences.extend_recovery(recovery)
+                    if silent.after_ns > max(limit_ns, recovery.after_ns):
+                        return _make_undecided_recovery(name, silent, expected)
             return state.starvation.excuse(record, worst.period.windows, describe_period("after"))
     if state.is_service and (
         remaining := state.still_failing.describe_remaining(worst.period, select_late_requests(), baseline)

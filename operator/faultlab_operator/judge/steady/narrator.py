@@ -236,22 +236,24 @@ class ServiceNarrator:
 
         The service is not to blame for that time.
         """
-        for member in sorted(fault.onsets) if fault.action == "kill" else ():
-            starts = (
-                event.time_ns or 0
-                for event in self._events
-                if (event.type, event.subject) == ("Started", member)
-            )
-            # Kubernetes gives a container's start in whole seconds.
-            first_ns = min(
-                (start_ns for start_ns in starts if start_ns > window.start_ns - NS_PER_S), default=0
-            )
-            if first_ns > window.end_ns + NS_PER_S:
-                yield Sentence(
-                    window.end_ns,
-                    f"Kubernetes had not yet restarted {member} when the fault ended, which delays the "
-                    "recovery: it waits longer after each restart of a container, until the pod is replaced.",
+        if fault.action == "kill":
+            for member in sorted(fault.onsets):
+                starts = (
+                    event.time_ns or 0
+                    for event in self._events
+                    if (event.type, event.subject) == ("Started", member)
                 )
+                # Kubernetes gives a container's start in whole seconds.
+                first_ns = min(
+                    (start_ns for start_ns in starts if start_ns > window.start_ns - NS_PER_S), default=0
+                )
+                if first_ns > window.end_ns + NS_PER_S:
+                    yield Sentence(
+                        window.end_ns,
+                        f"Kubernetes had not yet restarted {member} when the fault ended, which delays the "
+                        "recovery: it waits longer after each restart of a container, until the pod is "
+                        "replaced.",
+                    )
 
     def _describe_failures(self, tally: Tally) -> Iterator[str]:
         """Yields sentences if only a few endpoints failed, or if nothing succeeded for unusually long."""

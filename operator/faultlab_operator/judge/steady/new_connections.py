@@ -195,23 +195,24 @@ def build_connection_tables(
 
 def _find_leaving_windows(record: RunRecord, endpoints: ServiceEndpoints) -> Iterator[Window]:
     """Yields the times in which the Service may have led to a pod that a fault had killed or removed."""
-    for fault in record.faults if record.load_started_at else ():
-        if fault.onset is None:
-            continue
-        if fault.replacement is not None:
-            wall_times = {pod.name: pod.removed_at for pod in fault.replacement.removed}
-        elif fault.action == "kill":
-            wall_times = {pod: fault.onsets.get(pod, fault.onset) for pod in fault.pods or fault.onsets}
-        else:
-            continue
-        hit_ns = {pod: to_history_ns(record, wall_time) for pod, wall_time in wall_times.items()}
-        until_ns = to_history_ns(record, fault.healed_at or fault.onset) + NOTICE_NS
-        # A container that is restarted at once may never leave the Service.
-        kills_ns = {ns for pod, ns in hit_ns.items() if pod in endpoints.pods or not endpoints.levels}
-        yield from (Window(killed_ns, killed_ns + PROXY_LAG_NS) for killed_ns in kills_ns)
-        for pod, left_ns in endpoints.departures:
-            if pod in hit_ns and hit_ns[pod] - PROXY_LAG_NS <= left_ns <= until_ns:
-                yield Window(max(min(hit_ns[pod], left_ns), left_ns - NOTICE_NS), left_ns + PROXY_LAG_NS)
+    if record.load_started_at:
+        for fault in record.faults:
+            if fault.onset is None:
+                continue
+            if fault.replacement is not None:
+                wall_times = {pod.name: pod.removed_at for pod in fault.replacement.removed}
+            elif fault.action == "kill":
+                wall_times = {pod: fault.onsets.get(pod, fault.onset) for pod in fault.pods or fault.onsets}
+            else:
+                continue
+            hit_ns = {pod: to_history_ns(record, wall_time) for pod, wall_time in wall_times.items()}
+            until_ns = to_history_ns(record, fault.healed_at or fault.onset) + NOTICE_NS
+            # A container that is restarted at once may never leave the Service.
+            kills_ns = {ns for pod, ns in hit_ns.items() if pod in endpoints.pods or not endpoints.levels}
+            yield from (Window(killed_ns, killed_ns + PROXY_LAG_NS) for killed_ns in kills_ns)
+            for pod, left_ns in endpoints.departures:
+                if pod in hit_ns and hit_ns[pod] - PROXY_LAG_NS <= left_ns <= until_ns:
+                    yield Window(max(min(hit_ns[pod], left_ns), left_ns - NOTICE_NS), left_ns + PROXY_LAG_NS)
 
 
 def _read_connections_report(run: RecordedRun) -> ConnectionsReport:

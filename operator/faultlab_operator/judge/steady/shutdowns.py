@@ -29,12 +29,13 @@ MIN_REQUESTS_NEAR: Final = 10
 def describe_missed_shutdown(record: RunRecord, requests: RequestClassifier, period: Period) -> str:
     """Describes a pod whose removal in the period the load may have missed. Empty if there is none."""
     replacements: dict[str, Replacement] = {}
-    for fault in record.faults if period.is_fault else ():
-        if fault.replacement is None or fault.onset is None:
-            continue
-        onset_ns = to_history_ns(record, fault.onset)
-        if any(window.contains(onset_ns) for window in period.windows):
-            replacements[fault.name] = fault.replacement
+    if period.is_fault:
+        for fault in record.faults:
+            if fault.replacement is None or fault.onset is None:
+                continue
+            onset_ns = to_history_ns(record, fault.onset)
+            if any(window.contains(onset_ns) for window in period.windows):
+                replacements[fault.name] = fault.replacement
     if not replacements:
         return ""
     around = Window(period.windows[0].start_ns - NEAR_NS, period.windows[-1].end_ns + NEAR_NS)

@@ -47,12 +47,13 @@ class RequestTimes:
 
     def iter_stalls(self, period: Period, min_length_ns: int) -> Iterator[HangingGap]:
         """Yields the gaps between successes in which requests hung for at least `min_length_ns`."""
-        for gap in self.iter_gaps(period) if self.hangs else ():
-            if (
-                gap.length_ns >= min_length_ns
-                and (hanging := self._measure_hanging(gap)).length_ns >= min_length_ns
-            ):
-                yield hanging
+        if self.hangs:
+            for gap in self.iter_gaps(period):
+                if (
+                    gap.length_ns >= min_length_ns
+                    and (hanging := self._measure_hanging(gap)).length_ns >= min_length_ns
+                ):
+                    yield hanging
 
     def _measure_hanging(self, gap: Window) -> HangingGap:
         """Measures for how long within the gap any request hung, until when, and how many requests did."""

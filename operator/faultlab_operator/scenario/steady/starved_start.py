@@ -29,13 +29,14 @@ def measure_starved_start_s(machines: Iterable[MachineCpu], faults: Iterable[Fau
             healed_ns = max(healed_ns, parse_wall_ns(fault.healed_at))
             killed.update(fault.onsets if fault.action == "kill" else ())
     longest_ns = 0
-    for machine in machines if killed else ():
-        starved_ns = sum(
-            last.time_ns - first.time_ns
-            for first, last in pairwise(machine.readings)
-            if last.time_ns > healed_ns and killed.intersection(last.cpu_bound_pods or ())
-        )
-        longest_ns = max(longest_ns, starved_ns)
+    if killed:
+        for machine in machines:
+            starved_ns = sum(
+                last.time_ns - first.time_ns
+                for first, last in pairwise(machine.readings)
+                if last.time_ns > healed_ns and killed.intersection(last.cpu_bound_pods or ())
+            )
+            longest_ns = max(longest_ns, starved_ns)
     return longest_ns / NS_PER_S
 
 

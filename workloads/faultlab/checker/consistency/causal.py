@@ -58,8 +58,9 @@ def check_causal_memory(history: ResolvedHistory) -> None:
         while size != graph.size:
             size = graph.size
             for node, past in graph.iter_causal_pasts():
-                for read in node.reads if node.session == session else ():
-                    require_visible(graph, read, read.key.select(past))
+                if node.session == session:
+                    for read in node.reads:
+                        require_visible(graph, read, read.key.select(past))
 
 
 def check_read_committed(history: ResolvedHistory) -> None:
@@ -95,9 +96,10 @@ def check_read_atomic(history: ResolvedHistory) -> None:
 
 def _add_observed_writes(read: Read, observed: dict[Key, int]) -> None:
     """Adds all writes of the transactions that the read observed, for its transaction's other reads."""
-    for source in read.observed if len(read.node.reads) > 1 else ():
-        for key, number in read.key.writers[source].writes.items():
-            observed[key] = observed.get(key, 0) | 1 << number
+    if len(read.node.reads) > 1:
+        for source in read.observed:
+            for key, number in read.key.writers[source].writes.items():
+                observed[key] = observed.get(key, 0) | 1 << number
 
 
 def _require_causal_past(history: ResolvedHistory, *, order: bool) -> DependencyGraph:

@@ -189,12 +189,13 @@ class ResolvedHistory:
         for node in queue:
             self.budget.check()
             self._resolve_reads(node, pending[node])
-            for read in node.reads if unobserved else ():
-                if newly_observed := unobserved.intersection(
-                    map(read.key.writers.__getitem__, read.observed)
-                ):
-                    unobserved -= newly_observed
-                    queue.extend(sorted(newly_observed, key=lambda writer: writer.operation.index))
+            if unobserved:
+                for read in node.reads:
+                    if newly_observed := unobserved.intersection(
+                        map(read.key.writers.__getitem__, read.observed)
+                    ):
+                        unobserved -= newly_observed
+                        queue.extend(sorted(newly_observed, key=lambda writer: writer.operation.index))
         return [node for node in pending if node not in unobserved]
 
     def _link_nodes(self) -> None:

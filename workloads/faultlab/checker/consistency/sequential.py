@@ -77,8 +77,9 @@ def _index_register_reads(history: ResolvedHistory) -> _Readers:
     """Groups the reads of registers by key and by the write that they saw, or the initial value."""
     readers: _Readers = {}
     for key in history.keys.values():
-        for read in () if key.is_list else key.reads:
-            readers.setdefault((key, read.observed[0] if read.observed else _INITIAL), []).append(read)
+        if not key.is_list:
+            for read in key.reads:
+                readers.setdefault((key, read.observed[0] if read.observed else _INITIAL), []).append(read)
     return readers
 
 

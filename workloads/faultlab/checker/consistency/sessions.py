@@ -95,8 +95,9 @@ class _SessionCheck:
             ):
                 raise self._explain(read, required)
         for key, carried in self._carried.items():
-            for edge in find_inversions(key, carried) if any(carried) else ():
-                raise Cycle(self._graph, [*self._graph.find_path(edge.after, edge.before), edge])
+            if any(carried):
+                for edge in find_inversions(key, carried):
+                    raise Cycle(self._graph, [*self._graph.find_path(edge.after, edge.before), edge])
 
     def _iter_requirements(self) -> Iterator[tuple[Read, int]]:
         """Yields each read with the bit set of the writes of its key that the guarantees oblige it to see.
@@ -110,11 +111,12 @@ class _SessionCheck:
         newest: dict[tuple[Hashable, Hashable], int] = {}
         for node, _ in self._graph.walk(states, len(_Session._fields)):
             required, carried, _carried = states[node.previous] if node.previous else _Session()
-            for source in reversed(node.sources) if pass_writes or pass_reads else ():
-                # A session's later writes carry all that its earlier ones do.
-                if source.operation.index >= newest.get(pair := (node.session, source.session), -1):
-                    newest[pair] = source.operation.index
-                    required |= states[source].carried
+            if pass_writes or pass_reads:
+                for source in reversed(node.sources):
+                    # A session's later writes carry all that its earlier ones do.
+                    if source.operation.index >= newest.get(pair := (node.session, source.session), -1):
+                        newest[pair] = source.operation.index
+                        required |= states[source].carried
             seen = 0
             written = node.written()
             for read in node.reads:

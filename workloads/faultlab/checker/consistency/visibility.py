@@ -94,5 +94,6 @@ def require_prefixes(graph: DependencyGraph, key: Key) -> None:
                 f"Neither read of {key.name} is a prefix of the other"
             )
             raise Violation("incompatible order", message, both)
-    for writer in find_unread_appends(longest) if listed else ():
-        graph.add(key.writers[listed[-1]], writer, "ww", longest)
+    if listed:
+        for writer in find_unread_appends(longest):
+            graph.add(key.writers[listed[-1]], writer, "ww", longest)

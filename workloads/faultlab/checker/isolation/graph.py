@@ -77,10 +77,12 @@ class IsolationGraph:
             self.bundles.append(EdgeGroup(None, range(self.shift, self.first_hub), range(self.count)))
         for versions in resolved.versions:
             self._add_writes(versions)
-        for versions in resolved.versions if level.rule >= Rule.FLOW else ():
-            self._add_dependencies(Label("wr", "saw", versions.key), *versions.wr)
-        for versions in resolved.versions if level.rule >= Rule.SNAPSHOT else ():
-            self._add_overwrites(versions)
+        if level.rule >= Rule.FLOW:
+            for versions in resolved.versions:
+                self._add_dependencies(Label("wr", "saw", versions.key), *versions.wr)
+        if level.rule >= Rule.SNAPSHOT:
+            for versions in resolved.versions:
+                self._add_overwrites(versions)
         # Real time includes the order of sessions, unless times are equal or uncertain.
         if level.order == Order.SESSION or (level.order and (transactions.widened or not by_lines)):
             self._add_sessions()
@@ -227,10 +229,11 @@ class IsolationGraph:
         successors = self.successors
         degrees = list(self._degrees)
         guessed: list[tuple[int, int]] = []
-        for versions in self.open_keys() if guess else ():
-            for runs in pairwise(run for run in versions.loose if run.first != versions.updater):
-                for _, before, after in self.iter_ordering_edges(*runs):
-                    guessed.append((before, after))
+        if guess:
+            for versions in self.open_keys():
+                for runs in pairwise(run for run in versions.loose if run.first != versions.updater):
+                    for _, before, after in self.iter_ordering_edges(*runs):
+                        guessed.append((before, after))
         for before, after in guessed:
             successors[before].append(after)
             degrees[after] += 1

@@ -134,10 +134,11 @@ class ValueLookahead:
                 self._observers.setdefault(need[0], []).append(index)
         self._last_makers = last_makers
         self._made_numbers: dict[int, int] = {}
-        for value, last in last_makers.items() if slack else ():
-            made = parse_number(value)
-            if made is not None:
-                self._made_numbers[made] = max(last, self._made_numbers.get(made, -1))
+        if slack:
+            for value, last in last_makers.items():
+                made = parse_number(value)
+                if made is not None:
+                    self._made_numbers[made] = max(last, self._made_numbers.get(made, -1))
         self._sorted_numbers = sorted(self._made_numbers)
         self._orphans = self._find_orphans()
 

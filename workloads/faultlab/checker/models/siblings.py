@@ -78,8 +78,9 @@ class SiblingsModel:
         for index, (seen, added) in enumerate(effects):
             for value in added:
                 adds.setdefault(value, []).append(index)
-            for value in seen if added else ():
-                removes.setdefault(value, []).append(index)
+            if added:
+                for value in seen:
+                    removes.setdefault(value, []).append(index)
         needed = list(kept)
         for index in needed:
             seen, added = effects[index]

@@ -68,12 +68,13 @@ def _has_phantom_list(updates: Sequence[Operation], reads: Sequence[Operation]) 
     Raises HistoryError unless the appends are unique and end in their only comma.
     """
     appends_by_value: dict[str, list[Operation]] = {}
-    for operation in updates if reads else ():
-        if operation.f != "append" or not operation.value.endswith(",") or "," in operation.value[:-1]:
-            raise build_operation_error(
-                operation, "stale-reads takes lists of appends that each end in their only comma"
-            )
-        appends_by_value.setdefault(operation.value, []).append(operation)
+    if reads:
+        for operation in updates:
+            if operation.f != "append" or not operation.value.endswith(",") or "," in operation.value[:-1]:
+                raise build_operation_error(
+                    operation, "stale-reads takes lists of appends that each end in their only comma"
+                )
+            appends_by_value.setdefault(operation.value, []).append(operation)
     longest_read = ""
     values: list[str] = []
     for read in sorted(reads, key=lambda read: len(str(read.result))):
@@ -120,9 +121,10 @@ def _has_phantom_number(updates: Sequence[Operation], reads: Sequence[Operation]
 
     Raises HistoryError unless all updates increment by 1.
     """
-    for operation in updates if reads else ():
-        if operation.f != "incr" or operation.value not in (None, 1):
-            raise build_operation_error(operation, "stale-reads takes counters that only go up by 1")
+    if reads:
+        for operation in updates:
+            if operation.f != "incr" or operation.value not in (None, 1):
+                raise build_operation_error(operation, "stale-reads takes counters that only go up by 1")
     starts = sorted(operation.start for operation in updates)
     updates_by_process: dict[int | str, list[Operation]] = {}
     for operation in sorted(updates, key=lambda operation: operation.index):

@@ -177,10 +177,11 @@ def _start_of_table(masker: Masker, text: str) -> int:
     """
     start = 0
     comments = _COMMENTS.match(text)
-    for line in comments[0].split("\n")[:-1] if comments else ():
-        if _HEADINGS.fullmatch(line) and any(map(masker.is_secret, re.split(r"[,;\t|]", line))):
-            break
-        start += len(line) + 1
+    if comments:
+        for line in comments[0].split("\n")[:-1]:
+            if _HEADINGS.fullmatch(line) and any(map(masker.is_secret, re.split(r"[,;\t|]", line))):
+                break
+            start += len(line) + 1
     return start
 
 

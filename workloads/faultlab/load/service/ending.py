@@ -161,8 +161,9 @@ class LoadEnding:
         arguments = {"environment": environment}
         is_stop_due = self._is_stop_due
         self._is_stop_due = False
-        for listener in list(events.test_stop._handlers) if is_stop_due else ():
-            self._call(listener, arguments, deadline)
+        if is_stop_due:
+            for listener in list(events.test_stop._handlers):
+                self._call(listener, arguments, deadline)
         for listener in reversed(_list_file_listeners(events.quitting)):
             events.quitting.remove_listener(listener)
             self._call(listener, arguments, deadline)

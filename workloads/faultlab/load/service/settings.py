@@ -38,9 +38,10 @@ def find_config_problem(config: LoadConfig) -> str | None:
         )
     if config.locustfile is not None and not config.data_dir.startswith("/"):
         return "dataDir: write an absolute path, because a locustfile runs in a folder of its own"
-    for name, value in config.locustfile.env.items() if config.locustfile else ():
-        if not name or "=" in name or "\0" in name + value:
-            return f"locustfile.env: {name!r} cannot be an environment variable; write NAME: VALUE"
+    if config.locustfile:
+        for name, value in config.locustfile.env.items():
+            if not name or "=" in name or "\0" in name + value:
+                return f"locustfile.env: {name!r} cannot be an environment variable; write NAME: VALUE"
     if config.locustfile is not None and config.arrival.rate is not None:
         return "arrival: a locustfile sets its own pace; write wait_time = constant_throughput(N) there"
     return None

@@ -204,9 +204,10 @@ class Session:
         The student cannot go back before that state.
         """
         system, settings, challenge = self.setup
-        for text in challenge.setup if challenge else ():
-            self.playground.apply(parse_action(text, system.verbs, system.machines(settings)))
-            self.playground.note_collector.take(0)
+        if challenge:
+            for text in challenge.setup:
+                self.playground.apply(parse_action(text, system.verbs, system.machines(settings)))
+                self.playground.note_collector.take(0)
         self.playground.outcomes.clear()
 
 
