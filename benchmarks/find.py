@@ -249,7 +249,8 @@ class Bench:
         os.environ["FIXED"] = str(int(self.options.twin))
 
         def is_done(results: Results) -> bool:
-            return self.options.first and any(finding.confirmed_after_s for finding in results.findings)
+            is_confirmed = any(result.finding and not result.shortened for result in results.experiments)
+            return self.options.first and is_confirmed
 
         record = summarize(self.search("find", [compose_file, "--allow-writes"], is_done))
         if self.options.twin:
