@@ -39,6 +39,8 @@
 - Test a service:
     - compose.md
     - find.md
+    - find-search.md
+    - find-safety.md
     - openapi.md
     - your-own-service.md
     - load.md
