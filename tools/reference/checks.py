@@ -1,9 +1,17 @@
 """The page of checks and anomalies."""
 
 import re
+from typing import Final
 
-from faultlab_cli.reference.checks import GROUPS, CheckReference, explain_checks
+from faultlab_cli.reference.checks import GROUPS, REQUEST_GROUP, STORE_GROUP, CheckReference, explain_checks
+from faultlab_operator.judge.checks.levels import CHECKED_LEVELS
 from reference.markdown import anchor, blocks, code, prose, slug, text
+
+_USUAL_SYSTEMS: Final = {
+    REQUEST_GROUP: "any service or store under load",
+    STORE_GROUP: "stores, not services",
+}
+"""What most checks of a group apply to. The group says it once, and only other checks name their systems."""
 
 
 def page() -> str:
@@ -11,28 +19,35 @@ def page() -> str:
     for group in GROUPS:
         members = [reference for reference in explain_checks().values() if reference.group == group]
         index = ", ".join(f"[{code(member.check.name)}](#{slug(member.check.name)})" for member in members)
-        sections += [f"## {group}", index, *map(_format_section, members)]
+        sections += [f"## {group}", index]
+        if group in _USUAL_SYSTEMS:
+            sections.append(f"Unless a check names its systems, it applies to {_USUAL_SYSTEMS[group]}.")
+        sections += map(_format_section, members)
     return blocks(prose("checks"), *sections)
 
 
 def _list_own_facts(reference: CheckReference) -> list[tuple[str, str]]:
-    """Returns the check's facts, without those that the page's introduction gives for all checks."""
+    """Returns the check's facts, without those that its question, its group or another page gives."""
     facts = dict(reference.list_facts())
+    del facts["Passes if"]
+    # Only for an isolation level does this say more than the question: it names the forbidden cycles.
+    if reference.check.name not in CHECKED_LEVELS:
+        del facts["Fails if"]
+    if facts["Systems"] == _USUAL_SYSTEMS.get(reference.group):
+        del facts["Systems"]
+    if reference.check.invariant:
+        facts["Checked"] = "in every run"
     if reference.example.keys() == {"check"}:
         del facts["Example"]
-    if reference.check.measures and reference.required_fields:
-        del facts["Passes if"], facts["Fails if"]
-        return [("Measures", reference.check.measures), *facts.items()]
+    # The page of scenarios lists the checks that each expects.
+    facts.pop("Expected by", None)
     return list(facts.items())
 
 
 def _format_section(reference: CheckReference) -> str:
     """The heading's own anchor is the check's."""
     targets = {
-        **{
-            name: f"scenarios.md#{slug(name)}"
-            for name in (*reference.scenarios, *reference.anomaly_scenarios)
-        },
+        **{name: f"scenarios.md#{slug(name)}" for name in reference.anomaly_scenarios},
         **{kind: f"resources/{kind.lower()}.md" for kind in reference.systems},
     }
 

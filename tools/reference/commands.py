@@ -26,14 +26,13 @@ def page() -> str:
     sections = []
     owners: dict[Row, str] = {}
     for heading, names in COMMANDS.items():
-        for name in names:
-            link = f"[{code(name)}](#{slug('faultlab', name)})"
-            overview.append((link, text(_paragraphs(top[name])[0])))
+        links = [f"[{code(name)}](#{slug('faultlab', name)})" for name in names]
+        overview.append((heading, ", ".join(links)))
         sections.append(f"## {heading}")
         for name in names:
             for path, command in walk(f"faultlab {name}", top[name]):
                 sections.append(_section(path, command, owners))
-    return blocks(prose("commands"), table(("command", "what it does"), overview), *sections)
+    return blocks(prose("commands"), table(("topic", "commands"), overview), *sections)
 
 
 def walk(name: str, command: Command) -> Iterator[tuple[str, Command]]:

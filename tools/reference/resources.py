@@ -25,6 +25,19 @@ Document = dict[str, Any]
 _LOAD: Final = "LoadTest"
 MAX_REPEATED: Final = 30
 """A description of up to this many characters is repeated, unless its object is linked to anyway."""
+_FORMATS: Final = {
+    "amount": "RaftCluster.spec.storage.size",
+    "image": "RaftCluster.spec.image",
+    "percentage": "NetworkFault.spec.loss.percent",
+    "relative path": "LoadTest.spec.locustfile.path",
+    "Secret name": "ExistingSystem.spec.credentials.secretName",
+    "system name": "LoadTest.spec.system.name",
+}
+"""The formats that the index describes once, each with a field whose limits and rules define it."""
+_REDUNDANT_ADVICE: Final = re.compile(
+    r"(.* must .*?): write for example .*|(.* belongs? to .*?): (?:write|leave) .*"
+)
+"""Matches a rule whose advice only repeats it. The group that matches is the rule without the advice."""
 
 
 def pages() -> dict[str, str]:
@@ -54,6 +67,11 @@ def _index() -> str:
     sections.append(prose("resources"))
     for title, rules in _find_shared_rules().items():
         sections += [f"### {title}", _list_rules(rules)]
+    formats = [
+        (anchor("format", name) + name, "<br>".join(constraints))
+        for constraints, name in _name_formats().items()
+    ]
+    sections += ["## Formats", table(("format", "constraints"), formats)]
     return blocks("# Resources", *sections)
 
 
@@ -67,10 +85,22 @@ def _page(kind: Kind) -> str:
         prose("scenario") if kind.name == SCENARIO else _example(kind),
         _own_checks(kind),
         "## Manifest",
-        _fields(root),
+        _list_top_fields(root),
         _rules(root),
         *(section for child in root.children.values() for section in _sections(child)),
     )
+
+
+def _list_top_fields(root: Field) -> str:
+    """Links to the fields of a whole manifest. The index describes those that every kind has."""
+    common = []
+    own = []
+    for field in root.children.values():
+        if field.children:
+            own.append(_name(field) + (" (**required**)" if field.required else ""))
+        else:
+            common.append(f"{anchor(field.name)}[{code(field.name)}](README.md#{slug(field.name)})")
+    return f"- As in every kind: {', '.join(common)}\n- Described below: {', '.join(own)}"
 
 
 def _own_checks(kind: Kind) -> str:
@@ -118,6 +148,8 @@ def _fields(parent: Field) -> str:
     """Returns a table of the object's own fields, and links to those that are described elsewhere."""
     rows = []
     shared = []
+    below = []
+    is_status = parent.path[0] == "status"
     pairs = [(field, _find_first(field, _identify_field)) for field in parent.children.values()]
     owners = {
         _name_owner(first)
@@ -125,19 +157,24 @@ def _fields(parent: Field) -> str:
         if field.children or len(_describe_field(field)) > MAX_REPEATED
     }
     for field, first in pairs:
-        if _is_same(first, field) or _name_owner(first) not in owners:
+        # Only a spec's table summarizes its objects, because a reader chooses among them there.
+        if is_status and _has_section(field):
+            below.append(_name(field))
+        elif _is_same(first, field) or _name_owner(first) not in owners:
             rows.append((_name(field), field.type, _default(field), _summarize_field(field)))
         else:
-            is_required = field.required and field.path[0] != "status"
-            link = _link_shared(field, first) + (" (**required**)" if is_required else "")
-            shared.append((_name_owner(first), link))
+            required = " (**required**)" if field.required and not is_status else ""
+            shared.append((_name_owner(first), _link_shared(field, first) + required))
+    links = list_shared(shared)
+    if below:
+        links = f"- Described below: {', '.join(below)}\n{links}".strip()
     if not rows:
-        return list_shared(shared)
-    if parent.path[:1] == ("status",):
+        return links
+    if is_status:
         own = table(("field", "type", "description"), [(*row[:2], row[3]) for row in rows])
     else:
         own = table(("field", "type", "default", "description"), rows)
-    return blocks(own, list_shared(shared))
+    return blocks(own, links)
 
 
 def _name_owner(field: Field) -> str:
@@ -208,20 +245,45 @@ def _default(field: Field) -> str:
 
 
 def _describe_field(field: Field) -> str:
-    lines = [text(field.description)]
-    if field.values and {*field.values} <= {*_check_names()}:
-        lines.append("The names are in [Checks and anomalies](../checks.md).")
-    elif field.values and {*field.values} & load_kinds().keys():
-        links = (_link(load_kinds()[name]) if name in load_kinds() else code(name) for name in field.values)
-        lines.append(f"One of {', '.join(links)}.")
-    elif field.values:
-        lines.append(f"One of {', '.join(map(code, field.values))}.")
-    is_status = field.path[0] == "status"
-    if field.limits and not is_status:
-        lines.append(f"*Limits:* {'; '.join(field.limits)}.")
-    if not field.children and not is_status:
-        lines += [f"*Rule:* {text(rule)}." for rule in field.rules]
+    lines = _describe_with_values(field)
+    if field.path[0] == "status":
+        return "<br>".join(lines)
+    constraints = _list_constraints(field)
+    if name := _name_formats().get(constraints):
+        lines.append(f"*Format:* [{name}](README.md#{slug('format', name)}).")
+    else:
+        lines += constraints
     return "<br>".join(lines)
+
+
+def _describe_with_values(field: Field) -> list[str]:
+    """Returns the field's description, and a line with its allowed values unless it explains them all."""
+    description = text(field.description)
+    if not field.values:
+        return [description]
+    # A description explains a value in a sentence that begins with the value and a colon.
+    explained = re.compile(rf"(?:^|(?<=\. ))({'|'.join(map(re.escape, field.values))})(?=:)")
+    if {*explained.findall(description)} == {*field.values}:
+        return [explained.sub(r"`\1`", description)]
+    if {*field.values} <= {*_check_names()}:
+        return [description, "The names are in [Checks and anomalies](../checks.md)."]
+    names = [_link(load_kinds()[name]) if name in load_kinds() else code(name) for name in field.values]
+    return [description, f"One of {', '.join(names)}."]
+
+
+def _list_constraints(field: Field) -> tuple[str, ...]:
+    """Returns a line for the field's limits, and one for each rule unless the field is an object."""
+    lines = [f"*Limits:* {'; '.join(field.limits)}."] if field.limits else []
+    if not field.children:
+        lines += [f"*Rule:* {text(rule)}." for rule in field.rules]
+    return tuple(lines)
+
+
+@cache
+def _name_formats() -> dict[tuple[str, ...], str]:
+    """Returns the name of each format, by its constraints."""
+    fields = {field.full_name: field for kind in load_kinds().values() for field in kind.root.walk()}
+    return {_list_constraints(fields[example]): name for name, example in _FORMATS.items()}
 
 
 def _summarize_field(field: Field) -> str:
@@ -250,6 +312,10 @@ def _find_shared_rules() -> dict[str, list[str]]:
             roots[name] for name in FAULTS if name != "NetworkPartition"
         ],
         "Rules for the spec of every fault": [roots[name].children["spec"] for name in FAULTS],
+        "Rules for every target": [
+            roots["ProcessFault"].children["spec"].children["target"],
+            roots["NetworkFault"].children["spec"].children["between"],
+        ],
         "Rules for every load": [
             roots[_LOAD].children["spec"],
             roots[SCENARIO].children["spec"].children["load"],
@@ -277,12 +343,19 @@ def _list_rules(rules: list[str]) -> str:
     """Lists rules. Those that say the same about several fields become one item."""
     subjects: dict[str, list[str]] = {}
     for rule in rules:
-        subject, _, predicate = text(rule).partition(" ")
+        subject, _, predicate = text(shorten_rule(rule)).partition(" ")
         subjects.setdefault(predicate, []).append(subject)
     return "\n".join(
         f"- {'each of ' if len(names) > 1 else ''}{', '.join(names)} {predicate}"
         for predicate, names in subjects.items()
     )
+
+
+def shorten_rule(rule: str) -> str:
+    """Returns a rule's message without its advice, if that advice follows from the rule."""
+    if match := _REDUNDANT_ADVICE.fullmatch(rule):
+        return match[1] or match[2]
+    return rule
 
 
 def _example(kind: Kind) -> str:
@@ -318,17 +391,19 @@ def _iter_library_manifests() -> Iterator[tuple[str, Document]]:
 def _fault_example(kind: Kind) -> str:
     own = {name: manifest for name, manifest in _library_faults().items() if manifest["kind"] == kind.name}
     first = min(own, key=lambda name: len(to_flow_yaml(own[name]["spec"])))
+    parts = [
+        "## Example",
+        f"{code(first)}, from [the library](README.md#faults-in-a-scenario): "
+        + text(FAULT_LIBRARY.read_summary(first)),
+        yaml_block(own.pop(first)),
+    ]
     rows = []
     for name, manifest in own.items():
         spec = {key: value for key, value in manifest["spec"].items() if key != "selector"}
         rows.append((code(name), f"{text(FAULT_LIBRARY.read_summary(name))}<br>{code(to_flow_yaml(spec))}"))
-    return blocks(
-        "## Example",
-        text(FAULT_LIBRARY.read_summary(first)),
-        yaml_block(own[first]),
-        "The library has these examples, which you can [use in a scenario](README.md#faults-in-a-scenario):",
-        table(("name", "what it does, and its `spec`"), rows),
-    )
+    if rows:
+        parts.append(table(("other examples", "what it does, and its `spec`"), rows))
+    return blocks(*parts)
 
 
 @cache

@@ -16,13 +16,19 @@ from reference.markdown import blocks, code, prose, table, text
 
 def page() -> str:
     sections = ["## Every workload", _requests([INIT]), _checks(CHECKS)]
+    owners: dict[str, str] = {}
     for name, workload in WORKLOADS.items():
-        sections += [
-            f"## {name}",
-            text(inspect.getdoc(workload) or ""),
-            _requests([*workload.setup_rpcs, *workload.rpcs]),
-            _checks(workload.checks),
-        ]
+        sections += [f"## {name}", text(inspect.getdoc(workload) or "")]
+        tables = {
+            "requests": _requests([*workload.setup_rpcs, *workload.rpcs]),
+            "checks": _checks(workload.checks),
+        }
+        for subject, markdown in tables.items():
+            owner = owners.setdefault(markdown, name)
+            if owner == name:
+                sections.append(markdown)
+            else:
+                sections.append(f"It has the same {subject} as [{owner}](#{owner}).")
     codes = [(str(number), error.name, "yes" if error.definite else "no") for number, error in CODES.items()]
     challenges = [
         (name, challenge.title, "; then ".join(map(_options, challenge.runs)))

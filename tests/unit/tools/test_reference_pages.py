@@ -27,6 +27,8 @@ from faultlab_operator.scenario.resource import Scenario
 from tests.support import ROOT
 
 FOLDER = ROOT / "docs" / "reference"
+CHECK_FIELDS = ("check", "anomaly", "prevents", "shows", "waives", "sideEffects", "ruledOut")
+"""The fields whose values are the names of checks or anomalies, which the page of checks lists."""
 
 
 @pytest.fixture(scope="module")
@@ -101,9 +103,18 @@ def test_every_field_leads_to_its_own_description(tool: Any, manual: dict[str, P
             found = read_description(
                 manual, f"resources/{kind.name.lower()}.md", "-".join(field.path).lower()
             )
-            facts = [text(field.description)]
+            for anchor in re.findall(r"README\.md#(format-[^)]+)", found):
+                found += read_description(manual, "resources/README.md", anchor)
+            # The page puts the values that a description explains in backticks.
+            description = text(field.description).replace("`", "")
+            if field.path == ("kind",):
+                description = description.replace(kind.name, "one of the names above")
+            assert description in found.replace("`", ""), field.full_name
+            facts = []
             if not field.children:
                 facts += [f"`{field.name}` | {field.type} |"]
+            if field.name not in CHECK_FIELDS:
+                facts += [value if value in KINDS else code(value) for value in field.values]
             if not field.children and field.path[0] == "spec":
                 default = "**required**" if field.required else field.default and code(field.default)
                 facts += [f"| {default} |", *field.limits, *map(text, field.rules)]
@@ -113,7 +124,21 @@ def test_every_field_leads_to_its_own_description(tool: Any, manual: dict[str, P
                 found = read_description(manual, f"resources/{file}", anchor)
             if field.children:
                 rules = read_rules(manual, found)
-                assert [rule for rule in field.rules if text(rule) not in rules] == [], field.full_name
+                stated = [text(tool.resources.shorten_rule(rule)) for rule in field.rules]
+                assert [rule for rule in stated if rule not in rules] == [], field.full_name
+
+
+@pytest.mark.parametrize(
+    ("rule", "shown"),
+    [
+        ("every must be at most 1h: write for example every: 2s", "every must be at most 1h"),
+        ("size belongs to type: minority: write that, or leave size out", "size belongs to type: minority"),
+        ("members must be odd: write 3 or 5", "members must be odd: write 3 or 5"),
+        ("it needs a bound: write for example atMost: 1s", "it needs a bound: write for example atMost: 1s"),
+    ],
+)
+def test_a_rule_keeps_advice_that_adds_a_fact(tool: Any, rule: str, shown: str) -> None:
+    assert tool.resources.shorten_rule(rule) == shown
 
 
 @pytest.mark.slow
