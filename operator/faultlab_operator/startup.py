@@ -11,7 +11,6 @@ from asyncio.sslproto import SSLProtocol
 from typing import TYPE_CHECKING, Final
 
 from faultlab.garbage_collector import fast_imports
-from faultlab_operator.core.certificates import skip_system_certificates
 from faultlab_operator.core.lazy_packages import defer_package
 from faultlab_operator.core.settings import Settings
 
@@ -41,8 +40,7 @@ def load_kind_names() -> list[str]:
 
 def create_operator(settings: Settings) -> "Operator":
     """Imports the rest of the operator, including kopf, and returns an `Operator` that is not running yet."""
-    # aiohttp creates two default TLS contexts on import, and every TLS connection here brings its own.
-    with fast_imports(), skip_system_certificates():
+    with fast_imports():
         from faultlab_operator.process import Operator
     gc.set_threshold(YOUNG_OBJECTS)
     shrink_tls_buffers()

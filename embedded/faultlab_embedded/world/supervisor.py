@@ -100,8 +100,6 @@ def _become_world(config: dict[str, Any], lifeline_fd: int) -> None:
     sc.die_with_parent(signal.SIGKILL)
     code = 1
     try:
-        # aiohttp would parse the system's CA bundle twice, and this process verifies no server.
-        os.environ["SSL_CERT_FILE"] = os.devnull
         gc.disable()  # Imports leave little garbage.
         # Imported after the fork, so that the supervisor starts fast and stays small.
         from faultlab_embedded.world.server import run

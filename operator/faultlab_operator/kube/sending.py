@@ -5,15 +5,12 @@ installed into a project that pins an older version; there, aiohttp sends the sa
 """
 
 import json
-import ssl
 from collections.abc import Mapping
-from contextlib import nullcontext
 from importlib.util import find_spec
 from typing import Any, Final, NamedTuple, Protocol
 
 import aiohttp
 
-from faultlab_operator.core.certificates import skip_system_certificates
 from faultlab_operator.kube.connection import KubeConnection
 
 MAX_CONNECTIONS: Final = 32
@@ -60,10 +57,8 @@ def create_session(
     connection: KubeConnection, user_agent: str, max_connections: int
 ) -> aiohttp.ClientSession:
     """Returns a session with its own connection pool. Each request must bring the credential."""
-    # The proxy may need TLS even if the server does not, and aiohttp's own context has no certificates.
-    tls = connection.tls or (ssl.create_default_context() if connection.proxy else True)
     return aiohttp.ClientSession(
-        connector=aiohttp.TCPConnector(limit=max_connections, ssl=tls),
+        connector=aiohttp.TCPConnector(limit=max_connections, ssl=connection.tls or True),
         headers=[("User-Agent", user_agent), ("Accept", "application/json"), *connection.impersonation],
         proxy=connection.proxy,
     )
@@ -83,8 +78,7 @@ class LibrarySender:
             # As in kopf's session.
             client_session_kwargs={"trust_env": False, "headers": connection.impersonation},
         )
-        with skip_system_certificates() if connection.tls else nullcontext():
-            client = ApiClient(configuration)  # Its TLS context is replaced below.
+        client = ApiClient(configuration)
         client.user_agent = user_agent
         if connection.tls:
             client.rest_client.ssl_context = connection.tls

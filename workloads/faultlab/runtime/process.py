@@ -76,8 +76,6 @@ def log_to_stderr(level: int = logging.INFO) -> None:
 def run(make: Callable[[], Member]) -> None:
     """Runs a member until SIGTERM or SIGINT. Raises what `make` and `start` raise, MemberError above all."""
     sys.setswitchinterval(_SWITCH_INTERVAL_S)
-    # aiohttp would parse the system's CA bundle twice on import, and a member verifies no server.
-    os.environ.setdefault("SSL_CERT_FILE", os.devnull)
     uvloop.run(_run(make))
 
 

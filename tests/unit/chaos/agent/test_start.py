@@ -65,15 +65,14 @@ def test_help_says_how_injections_end(capsys: pytest.CaptureFixture[str]) -> Non
     assert "SIGTERM" in capsys.readouterr().out
 
 
-def test_the_slow_libraries_are_imported_without_the_systems_ca_bundle_and_garbage_collection() -> None:
+def test_the_slow_libraries_are_imported_without_garbage_collection() -> None:
     script = """
-import gc, os, ssl, sys
+import gc, sys
 from faultlab_chaos.main import fast_imports
 assert not {"aiohttp", "pyroute2"} & sys.modules.keys()
-before = dict(os.environ)
 with fast_imports():
-    assert not gc.isenabled() and not ssl.create_default_context().get_ca_certs()
-assert gc.isenabled() and os.environ == before
+    assert not gc.isenabled()
+assert gc.isenabled()
 """
     subprocess.run([sys.executable, "-c", script], check=True)
 
