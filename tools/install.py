@@ -39,11 +39,7 @@ TARGETS = {"runs": ".", "all": ".[dev]"}
 SOURCES = ("operator", "workloads", "chaos", "embedded", "cli")
 SELDOM_IMPORTED = r"/site-packages/(kubernetes/|pip/|_pytest/|pygments/lexers/|.*/(tests|testing)/)"
 """Three quarters of the installed source, most of it Kubernetes' generated clients."""
-OF_KUBERNETES = """
-from faultlab_operator.core.lazy_packages import defer_package
-defer_package("kubernetes")
-import kopf, kubernetes.aio.dynamic
-"""
+OF_KUBERNETES = "import kopf, kubernetes.aio.dynamic"
 """Imports the few modules of that package which the operator uses, and so compiles them."""
 FILES_PER_JOB = 200
 OF_PIP = {

@@ -28,7 +28,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 
     Returns the exit code: 0, 1 after an OperatorError, 2 for a bad setting, or 130 after a KeyboardInterrupt.
     """
-    startup.defer_unused_libraries()
     options = _create_parser(startup.load_kind_names()).parse_args(argv)
     _log_to_stderr(options.debug)
     try:

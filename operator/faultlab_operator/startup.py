@@ -1,9 +1,7 @@
 """Makes the operator start faster and use less memory. Nothing here changes what the operator does.
 
-The savings depend on the order of imports, which is why `main` does not import `Operator` itself:
-
-1. `defer_unused_libraries` runs before anything imports kopf or `kubernetes`.
-2. `load_kind_names` and `create_operator` do the two large imports, with the garbage collector paused.
+`load_kind_names` and `create_operator` do the two large imports with the garbage collector paused, which is
+why `main` does not import `Operator` itself.
 """
 
 import gc
@@ -11,7 +9,6 @@ from asyncio.sslproto import SSLProtocol
 from typing import TYPE_CHECKING, Final
 
 from faultlab.garbage_collector import fast_imports
-from faultlab_operator.core.lazy_packages import defer_package
 from faultlab_operator.core.settings import Settings
 
 if TYPE_CHECKING:
@@ -21,14 +18,6 @@ YOUNG_OBJECTS: Final = 10_000
 """The garbage collector's first threshold. With the default, decoding one large object triggers it."""
 TLS_BUFFER_BYTES: Final = 32 << 10
 """The size of a TLS connection's read buffer: two TLS records."""
-
-
-def defer_unused_libraries() -> None:
-    """Keeps the synchronous half of `kubernetes` out of memory.
-
-    Call this before anything imports `kubernetes` or kopf.
-    """
-    defer_package("kubernetes")
 
 
 def load_kind_names() -> list[str]:

@@ -185,8 +185,6 @@ def test_the_operator_imports_nothing_that_an_installation_leaves_uncompiled(ins
         return {file for file in files if re.search(install.SELDOM_IMPORTED, file)}
 
     operator = """
-from faultlab_operator import startup
-startup.defer_unused_libraries()
 import faultlab_operator.process, faultlab_operator.judge_run, kubernetes.aio.client, kubernetes.aio.dynamic
 """
     needed = seldom_imported_by(operator)

@@ -4,7 +4,6 @@ import asyncio
 import json
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -42,14 +41,8 @@ import faultlab_operator.systems.existing.reconciler
 
 report["modules for existing systems"] = list(sys.modules)
 
-import json, kubernetes
+import json
 
-report["kubernetes"] = [
-    kubernetes.config.load_kube_config.__name__,
-    str(kubernetes.utils.parse_quantity("1Ki")),
-    kubernetes.__project__,
-    kubernetes.watch.Watch.__name__,
-]
 print(json.dumps(report))
 """
 
@@ -59,23 +52,10 @@ NEEDED = {
     "faultlab_operator.process",
 }
 HEAVY = {
-    "kubernetes.config",
-    "kubernetes.dynamic",
-    "kubernetes.stream",
-    "kubernetes.utils",
-    "requests",
-    "oauthlib",
     "jinja2",
     "faultlab_operator.report.page",  # The judge's process writes the report.
     "faultlab.systems.sharding.placement.space",
 }
-DEFERRED = "import sys; from faultlab_operator.core.lazy_packages import defer_package; defer_package('big')"
-
-
-def printed(program: str, folder: Path | None = None) -> list[str]:
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, cwd=folder)
-    assert done.returncode == 0, done.stderr
-    return done.stdout.split()
 
 
 @pytest.fixture(scope="module")
@@ -101,32 +81,6 @@ def test_the_operator_starts_without_the_validators_of_its_kinds(started: dict[s
 
 def test_psycopg_is_loaded_only_for_a_postgresql(started: dict[str, list[str]]) -> None:
     assert "psycopg" not in started["modules for existing systems"]
-
-
-def test_the_rest_of_kubernetes_still_loads_when_it_is_asked_for(started: dict[str, list[str]]) -> None:
-    assert started["kubernetes"] == ["load_kube_config", "1024", "kubernetes", "Watch"]
-
-
-@pytest.fixture
-def folder(tmp_path: Path) -> Path:
-    """Holds the package `big`."""
-    (tmp_path / "big").mkdir()
-    (tmp_path / "big/__init__.py").write_text("from . import part\nprint('ran')\nVERSION = 1")
-    (tmp_path / "big/part.py").write_text("VALUE = 2")
-    return tmp_path
-
-
-def test_a_deferred_package_runs_once_and_only_for_a_name_of_its_own(folder: Path) -> None:
-    program = f"{DEFERRED}; import big; print(big.part.VALUE); print(big.VERSION, hasattr(big, 'other'))"
-    assert printed(program, folder) == ["2", "ran", "1", "False"]
-
-
-def test_a_package_that_is_already_imported_stays(folder: Path) -> None:
-    assert printed(f"import big; {DEFERRED}; print(sys.modules['big'] is big)", folder) == ["ran", "True"]
-
-
-def test_a_package_that_is_not_installed_stays_missing(tmp_path: Path) -> None:
-    assert printed(f"{DEFERRED}; print('big' in sys.modules)", tmp_path) == ["False"]
 
 
 async def test_the_heap_is_trimmed_again_and_again(monkeypatch: pytest.MonkeyPatch) -> None:
