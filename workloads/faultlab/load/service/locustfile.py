@@ -1,5 +1,6 @@
 """The locustfile of a load on a service: it offers Locust the classes of the user's own file."""
 
+import gc
 import math
 import os
 import random
@@ -26,7 +27,6 @@ from faultlab.load.service import (
     exceptions,
     hooks,
     keep_alive,
-    optimizations,
     own_file,
     own_settings,
     pytest_style,
@@ -55,6 +55,8 @@ AUDIT_TIMEOUT_S = read_audit_timeout_s({} if CONFIG.locustfile is None else CONF
 ENDING = LoadEnding(LOG, AUDIT_TIMEOUT_S)
 USER_CLASSES = UserClassTracker()
 PROBE = ConnectionProbe(CONFIG, START_NS)
+YOUNG_OBJECTS = 20_000
+"""New objects between garbage collections. At Python's 700 most are those of open requests, and survive."""
 
 
 def _create_worker(number: int) -> ServiceWorker:
@@ -135,7 +137,8 @@ def _on_init(environment: Environment, **_: Any) -> None:
     exceptions.watch_runner(environment.runner, SOURCE, coordinator.fail)
     if coordinator.worker is not None:
         hooks.install(coordinator.worker, environment)
-        optimizations.apply()
+        gc.freeze()  # Everything is imported by now, and need not be scanned again.
+        gc.set_threshold(YOUNG_OBJECTS)
         keep_alive.install()
         if CONFIG.reconnect_every_ms is not msgspec.UNSET:
             reconnecting.install(CONFIG.reconnect_every_ms, CONFIG.workers)
