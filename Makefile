@@ -150,10 +150,16 @@ soak: images ## What takes hours; it resumes where it stopped (PARTS="scenarios 
 soak-table: install ## The outcomes of the soak so far
 	@$(SOAK) --table
 
-lint: install ## Style, formatting, the direction of imports
+# Tests, tools and benchmarks also import their neighbours, and packages that only their pods or the site's venv have.
+# So deptry reports only their imports of packages that some dependency happens to bring along.
+ONLY_TRANSITIVE := --ignore DEP001,DEP002,DEP004 --exclude 'benchmarks/apps|.*/node_modules'
+
+lint: install ## Style, formatting, the direction of imports, undeclared dependencies
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports
+	$(BIN)/deptry operator workloads chaos embedded cli
+	$(BIN)/deptry tests tools benchmarks $(ONLY_TRANSITIVE)
 
 format: install ## Rewrite the code in the project's format
 	$(BIN)/ruff check --fix .

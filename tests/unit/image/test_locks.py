@@ -111,7 +111,7 @@ def test_what_the_image_does_without_is_not_locked() -> None:
     others = [Requirement(line) for extra in ("embedded", "cli", "dev") for line in extras[extra]]
     own = {requirement.name for _, requirement in wanted()}
     # What kopf, kubernetes and locust bring along themselves.
-    brought = {"greenlet", "jsonpatch", "pytest"}
+    brought = {"greenlet", "jsonpatch", "jsonpointer", "multidict", "pytest", "websocket-client"}
     extra = {
         canonicalize_name(requirement.name)
         for requirement in others
