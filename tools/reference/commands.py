@@ -18,6 +18,8 @@ Command = Any
 Parameter = Any
 """click's classes, of which newer versions of typer have private copies."""
 _BOUNDS: Final = (("at least", "min"), ("at most", "max"))
+_OUTPUT_FORMATS: Final = ["table", "json", "yaml"]
+"""The usual values of `--output`, which the page's introduction gives once."""
 
 
 def page() -> str:
@@ -153,8 +155,9 @@ def _default(parameter: Parameter) -> str:
 
 def _describe_parameter(command: Command, parameter: Parameter) -> str:
     lines = [text(help_of(command, parameter))]
-    if choices := getattr(parameter.type, "choices", None):
-        lines.append(f"One of {', '.join(code(getattr(choice, 'value', choice)) for choice in choices)}.")
+    choices = [getattr(choice, "value", choice) for choice in getattr(parameter.type, "choices", ())]
+    if choices and choices != _OUTPUT_FORMATS:
+        lines.append(f"One of {', '.join(map(code, choices))}.")
     limits = {label: getattr(parameter.type, bound, None) for label, bound in _BOUNDS}
     if stated := [f"{label} {limit:,.15g}" for label, limit in limits.items() if _is_notable(limit)]:
         lines.append(f"*Limits:* {', '.join(stated)}.")
