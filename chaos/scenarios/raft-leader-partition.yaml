@@ -38,6 +38,7 @@ spec:
         spec:
           topology: {type: minority, with: {role: leader}, size: 2}
           duration: 6s
+          # The fault is refused if it would cut off more members, so that the other three stay a majority.
           maxAffected: 2
   settle: 3s
   expect:

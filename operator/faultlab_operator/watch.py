@@ -70,6 +70,7 @@ def _create_handler(kind: str, api_version: str, cache: Cache, namespaces: tuple
         deleted = event["type"] == "DELETED"
         if kind == "Pod":
             _update_pod_addresses(cache, obj, deleted=deleted)
+        # A cached pod can stop matching its system's selector, so it is dropped and not merely skipped.
         if deleted or not should_cache(obj, cache):
             cache.drop(obj)
         else:
@@ -132,6 +133,7 @@ def wake_on_changes(cache: Cache, queue: WorkQueue) -> None:
     """Makes every later change of the cache put the keys that it concerns into the queue (step 4)."""
 
     def on_change(key: Key, old: Object | None, new: Object | None) -> None:
+        # After a deletion, only the old object tells which owners and systems are concerned.
         obj = new if new is not None else old
         if obj is not None:
             for affected_key in find_keys_to_wake(key, obj, cache):
@@ -157,6 +159,7 @@ async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: 
         # Only objects known before the list can be missing from it: later arrivals are newer than the list.
         known_keys = cache.keys(kind)
         listed_keys: set[Key] = set()
+        # Addresses are also kept for pods that are not cached, and so are not in `known_keys`.
         unlisted_pods = set(cache.pod_addresses) if kind == "Pod" else set()
         for namespace in scopes:
             try:
@@ -192,7 +195,9 @@ def register_login(connection: KubeConnection, registry: kopf.OperatorRegistry) 
     last_login: list[KopfLogin] = []
 
     async def on_login(**_: Any) -> KopfLogin:
+        # kopf asks again only after a refusal, so the previous login has the refused credential.
         refused = last_login[0].credential if last_login else None
+        # In a thread, because a credential plugin is a program that may take seconds.
         new_login = await asyncio.to_thread(KopfLogin.from_connection, connection, refused)
         if last_login and new_login.credential == refused:
             log.warning("the API server refuses the operator's credentials, and there are no newer ones yet")

@@ -86,15 +86,19 @@ def mask_manifest(document: Any, declared: Collection[str] | None = None) -> Any
 def describe_placeholder_problem(spec: Any, *, from_secrets: Collection[str] | None = None) -> str:
     """Returns why masked values keep a scenario with this spec from running, or "" if they do not.
 
-    `from_secrets` names the variables that the load's Secrets supply. If it is None, a spec passes if its
-    Secrets could supply everything that it lacks.
+    A stored manifest has placeholders in place of its secrets. It can run again if the load's Secrets supply
+    those fields, which is possible only for the load's variables, settings and package index.
+
+    `from_secrets` names the variables that those Secrets supply, or is None if the caller has not read them.
     """
     fields = list(dict.fromkeys(_find_placeholders(spec, "")))
     if from_secrets is not None:
-        fields = [field for field in fields if find_variable_for(field) not in from_secrets]
-    elif any(locustfile.get("secrets") for locustfile in _find_locustfiles(spec)) and all(
-        map(find_variable_for, fields)
-    ):
+        return describe_placeholders(
+            [field for field in fields if find_variable_for(field) not in from_secrets]
+        )
+    has_secrets = any(locustfile.get("secrets") for locustfile in _find_locustfiles(spec))
+    if has_secrets and all(map(find_variable_for, fields)):
+        # The Secrets may supply every field. The operator reads them in its dry run, and checks again.
         return ""
     return describe_placeholders(fields)
 

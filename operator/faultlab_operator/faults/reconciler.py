@@ -136,6 +136,7 @@ class FaultReconciler:
         if self._is_access_unknown():
             await self._access.refresh()
         obj = self._services.cache.get(*key)
+        # There is no finalizer. A deleted fault heals because the next sync leaves it out.
         if obj is None:
             self._leases.sync()
             self._forget_gone()
@@ -147,6 +148,8 @@ class FaultReconciler:
         status = fault.status
         write = FaultStatusWriter(self._services, fault, self._posting)
         refusal = self._access.find_refusal(fault)
+        # Restarts and recovery are reported first, because both go on after the heal, when the stages below
+        # have nothing left to do.
         watching = refusal is None and self._watches_restarts(fault)
         if watching:
             await self._report_restarts(fault, write)
@@ -157,6 +160,7 @@ class FaultReconciler:
         if status.next_at:  # The remaining rounds were cancelled.
             status.next_at = None
             await write.save()
+        # The stages are tested from last to first, because a status keeps the marks of the earlier ones.
         if status.heal_verified_at or fault.status.is_false("HealVerified"):
             return RETRY_S if watching or awaits_targets else None
         if status.healed_at:
@@ -276,6 +280,8 @@ class FaultReconciler:
         if refusal := self._access.find_refusal(fault):
             await write.refuse(refusal.reason, str(refusal))
             return RETRY_S
+        # One fault chooses at a time, and stores its choice before the next begins. Otherwise two faults
+        # could each overlook that the other has the same targets.
         async with self._choosing:
             try:
                 status = await choose(self._services, self._agents, fault, self._faults.all())
@@ -286,6 +292,7 @@ class FaultReconciler:
                 await write.refuse(error.reason, str(error))
                 return RETRY_S
             fault.status = status
+            # The CRD allows no longer message.
             status.message = proxy_warning[:1024] or None
             kind = FAULTS[fault.kind_name]
             if proxy_warning:
@@ -389,6 +396,7 @@ class FaultReconciler:
         selected_at = write.since("Selected")
         assert selected_at is not None
         window_s = INJECT_WINDOW_S + FAULTS[write.fault.kind_name].start_up_s
+        # A slow agent gets new faults one at a time, so the window counts from its latest progress.
         progress_at = self._leases.last_progress_at(write.fault.id, parse_time(selected_at))
         if self._services.clock.now() - progress_at < timedelta(seconds=window_s):
             write.condition("Injected", None, "Applying", problem)
@@ -410,6 +418,7 @@ class FaultReconciler:
         """
         status = fault.status
         assert status.injected_at is not None
+        # Noted before the probe, so that a restart during the probe leads to another proof.
         containers = self._get_container_ids(fault)
         proof = await self._probe(fault, active=True)
         record_onsets(status, dict(proof.onsets))
@@ -449,6 +458,7 @@ class FaultReconciler:
         """
         assert fault.status.heals_at is not None
         end = max(self._compute_end(fault), self._services.clock.now())
+        # A fault's kind may bring its end forward, but never postpone it.
         if end < parse_time(fault.status.heals_at):
             fault.status.heals_at = format_time(end)
         if seconds_until_change(fault, self._services.clock.now()) <= 0:
@@ -615,6 +625,7 @@ class FaultReconciler:
 
         While a late agent's lease still runs, only records that the fault is healing.
         """
+        # Measured before the removal too, because the agents may drop its figures with the fault.
         if write.since("Healed") is None:
             await self._measure(fault, write)
         self._leases.sync()
@@ -622,6 +633,7 @@ class FaultReconciler:
         nodes = [self._leases.get_node(name) for name in node_names]
         late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
         clock = self._services.clock
+        # An agent that does not answer may still apply the fault, but only until its lease expires.
         if any(lease.free_at() > clock.monotonic() for lease in late):
             write.condition("Healed", None, "Healing", _describe_problems(fault.id, nodes, late))
             await write.save()

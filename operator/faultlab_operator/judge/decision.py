@@ -68,8 +68,10 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     audits = check_audits(measured, subject.steady_state, doubts) + check_client_assertions(measured.run)
     findings = CheckContext(measured, subject.durations, subject.steady_state, checker, deadline, audits)
     checks = check_expectations(_collect_expectations(record), findings)
+    # Audits count even if the scenario does not list them among its expectations.
     if not any(check.check == AUDIT.name for check in checks):
         checks += audits
+    # These doubts come last, because they depend on the checks' results.
     doubts += (*find_unfollowed_write_doubts(record, checks), *find_busy_machine_doubts(checks))
     return Decision(
         verdict=_choose_verdict(record, checks, doubts),
@@ -105,6 +107,7 @@ def _choose_verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Se
         broke_a_bound = any(check.check in SERVICE_CHECK_NAMES and not check.anomaly for check in failed)
         was_only_aborted = all(doubt is ABORTED for doubt in invalidity)
         return "Fail" if broke_a_bound and was_only_aborted else "Inconclusive"
+    # A run that does not count proves no unmet expectation either: the lab may have caused it.
     if invalidity:
         return "Inconclusive"
     if any(reason.doubt in (IDLE_TARGET, IDLE_LINKS, ONLY_AT_START) for reason in doubts):

@@ -124,6 +124,7 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, observed: Observatio
     for fault in observed.faults.values():
         progress = progress.add_reason(fault.interrupted)
     progress = progress.add_reason(observed.lost).note_pulling(now, is_pulling=bool(observed.awaited_images))
+    # Interference spoils only the phases in which the run measures. Before Deploy it refuses the run.
     if progress.phase in ("WarmUp", "Fault", "Heal", "Settle"):
         progress = progress.add_reason(observed.interference)
     if observed.load.status is not None:
@@ -285,6 +286,7 @@ def _plan_healthy(context: _Context) -> Step:
 def _plan_setup(context: _Context) -> Step:
     """Starts the load, waits while it sets the store up and tries the client, and then advances to WarmUp."""
     load = context.observed.load
+    # WarmUp reports a load that is somebody else's, or that has stopped.
     if load.foreign or (load.status is not None and load.status.phase != "starting"):
         return context.advance_to("WarmUp")
     return context.wait() if load.exists or context.observed.awaits_hooks else context.wait(ApplyLoad())
@@ -399,6 +401,7 @@ def _plan_fault(context: _Context) -> Step:
         if fault is None:
             all_over = False
             due_in = _due_in_s(context, scripted_fault, elapsed)
+            # The fault is created early and waits for `begins_at`, so that creating it does not delay it.
             if due_in <= context.observed.lead_s:
                 if (hit := _collect_hit_members(context, scripted, scripted_fault)) is None:
                     continue
@@ -420,6 +423,8 @@ def _plan_fault(context: _Context) -> Step:
     # A changed system is also unready under the nemesis's faults.
     if all_over and (not unchanged or len(context.observed.faults) > len(scripted)):
         return context.advance_to("Heal") if context.spec.nemesis is None else _plan_nemesis(context, planned)
+    # A rollout is exempt from the timeline's limit: `_describe_failed_rollout` gives it up once it makes no
+    # more progress.
     is_rolling_out = any(system.progressed_at for system in context.observed.systems.values())
     if elapsed > _timeline_timeout_s(context, scripted) and not is_rolling_out:
         return context.break_off(unchanged if all_over else "the timeline did not end in time")
@@ -492,6 +497,7 @@ def _plan_nemesis(context: _Context, planned: Sequence[ScriptedFault | DrawnFaul
     Breaks the run off if a fault is refused, a heal is not verified or the system does not recover in time.
     """
     observed = context.observed
+    # Faults are numbered in the order of `planned`, so their count is the index of the next one.
     index = len(context.observed.faults)
     if observed.refusals:
         return context.break_off(observed.refusals[0])
@@ -635,6 +641,7 @@ def _describe_failed_rollout(context: _Context, ended_faults: Sequence[int] | No
         # A later change may roll a broken image back.
         if system.progressed_at is None or rested_s is None or system.applied_changes < len(changes):
             continue
+        # Only the time since the last heal counts, because a fault may have held the rollout up.
         idle_s = min(rested_s, (context.now - system.progressed_at).total_seconds())
         is_stuck = idle_s > max(system.progress_deadline_s, CHANGE_TIMEOUT_S)
         if is_stuck or (system.hopeless and not ended_faults):
@@ -654,6 +661,7 @@ def _plan_heal(context: _Context) -> Step:
             return context.advance_to("Settle")
         return context.advance_to("FinalRead" if context.observed.load.exists else "Check")
     if context.seconds_since("Heal") > HEAL_TIMEOUT_S:
+        # A fault may still be active, so settling would not show a recovery.
         broken = replace(context, progress=replace(context.progress, broken_off=True))
         reasons = [f"the heal of {name} was not verified in time" for name in open_faults]
         return broken.advance_to("FinalRead" if context.observed.load.exists else "Check", *reasons)
@@ -680,6 +688,9 @@ def _plan_settle(context: _Context) -> Step:
     if not cut_short and _has_timed_out(context):
         cut_short = explain_timeout(context.spec, "Settle", context.observed)
     if left_s <= 0:
+        # The settling time is over. The load still goes on while more time could change a check's result: for
+        # a slow container or member, for damage that is passing, for time that a busy machine took away, and
+        # for requests that are still open or too few.
         waits = awaits_readiness(context.spec, context.observed)
         waits = waits or (context.observed.awaits_members and -left_s < RECOVERY_TIMEOUT_S)
         waits = waits or (context.observed.draining and not _has_load_ended(context.observed))
@@ -704,6 +715,7 @@ def _plan_final_read(context: _Context) -> Step:
     A late final read or a history that cannot be fetched adds a reason why the run does not count.
     """
     observed = context.observed
+    # Fetching the history has a time limit of its own.
     elapsed_s = context.seconds_since("FinalRead") - context.observed.transfer_s
     if observed.transferring:
         return context.wait(CollectHistory(context.progress))
@@ -716,12 +728,14 @@ def _plan_final_read(context: _Context) -> Step:
         return context.advance_to("Check", *late, *_describe_unread_keys(observed))
     if observed.history_refused:
         return context.advance_to("Check", *late, observed.history_refused)
+    # A load that has failed will do no final read, so it gets only the time to hand over its history.
     timeout_s = LAST_COLLECT_S + (0.0 if observed.load.failed else limit_s)
     if elapsed_s > timeout_s:
         return context.advance_to("Check", *late, "the load's history could not be fetched")
     phase = observed.load.status.phase if observed.load.status is not None else None
     if phase == "finished" or observed.load.failed or late:
         return context.wait(CollectHistory(context.progress))
+    # Without a fault there is no recovery to wait for, and a full history has no room for more requests.
     may_go_on = context.progress.started_at("Fault") is not None and not _describe_full_history(observed)
     if may_go_on and awaits_recovery(context.spec, observed, elapsed_s):
         return context.wait()

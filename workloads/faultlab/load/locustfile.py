@@ -1,4 +1,8 @@
-"""The locustfile of a load on a store."""
+"""The locustfile of a load on a store.
+
+Locust starts and stops the users, and shows their statistics. The operations and their history belong to the
+process's `StoreWorker`, and the `Coordinator` connects the workers with the operator.
+"""
 
 import logging
 import os
@@ -24,6 +28,8 @@ from faultlab.load.worker import StoreWorker
 
 log = logging.getLogger("faultlab.load")
 
+# Locust imports this file itself, so `faultlab.load.main` passes the settings in the environment. All worker
+# processes inherit one start time, so that their histories have one time axis.
 CONFIG = msgspec.json.decode(Path(os.environ["FAULTLAB_LOAD_CONFIG"]).read_bytes(), type=LoadConfig)
 START_NS = int(os.environ["FAULTLAB_LOAD_START_NS"])
 PAUSE_AFTER_FAILURE_S = 0.05
@@ -42,6 +48,7 @@ def _create_worker(number: int) -> StoreWorker:
         number=number,
         workers=CONFIG.workers,
         start_ns=START_NS,
+        # Users are greenlets. These two functions keep the worker independent of gevent.
         sleep=gevent.sleep,
         together=lambda tasks: gevent.joinall([gevent.spawn(task) for task in tasks], raise_error=True),
     )
@@ -55,6 +62,7 @@ successes: SuccessBuffer
 class MemberUser(User):
     """One client pinned to one member. Locust's statistics get its latencies from the intended start."""
 
+    # The worker paces the operations, so Locust must add no wait of its own.
     wait_time = constant(0)
 
     def on_start(self) -> None:
@@ -83,6 +91,7 @@ class MemberUser(User):
             if done is None:
                 raise StopUser
             operation, outcome = done
+            # Successes are batched, because firing an event costs more than an operation does.
             if outcome.answered:
                 successes.add(operation.f, outcome.latency_ms)
                 continue

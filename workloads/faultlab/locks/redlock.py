@@ -100,6 +100,8 @@ class Redlock(Locker):
         wait = _Wait.start(wait_s)
         while True:
             self.attempts += 1
+            # A new secret for each attempt, so that the late release of an earlier attempt cannot delete this
+            # attempt's key.
             secret = secrets.token_hex(16)
 
             # 1. Note the current time.
@@ -115,6 +117,7 @@ class Redlock(Locker):
                     # 4. The validity counts from step 1, so the time that has passed is already deducted.
                     return Hold(name, secret, valid_until, self._variants.pick_fencing_token(grants))
             except BaseException:  # Ctrl-C, most likely
+                # Keys that were set would otherwise keep everybody out until the lease expires.
                 self._release_everywhere(name, secret)
                 raise
 
@@ -131,6 +134,7 @@ class Redlock(Locker):
         Raises Lost if that takes longer than the lease; see `Locker.extend` for other errors.
         """
         began = time.monotonic()
+        # The validity counts from before the request: a server may have renewed the lease at any time since.
         self._run_if_owner(hold, EXTEND, _to_ms(lease_s))
         valid_until = began + _compute_validity_s(lease_s)
         if time.monotonic() >= valid_until:

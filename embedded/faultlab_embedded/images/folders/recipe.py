@@ -346,14 +346,22 @@ class _DockerfileInterpreter:
             self._record_if_missing(name, text, has_default=bool(has_default))
 
     def _record_if_missing(self, name: str, text: str, *, has_default: bool) -> None:
-        """Records whether the variable is empty for lack of a build argument. `text` is the ARG line."""
+        """Records whether the variable is empty for lack of a build argument. `text` is the ARG line.
+
+        pip would silently use its default index in place of an empty one. With this record, the build can
+        stop instead, and name the `--build-arg` to give.
+        """
         stage = self._stage
-        value = self._stage.variables.get(name, "")
+        value = stage.variables.get(name, "")
         if value or name in self._build_args:
+            # An argument that the user gave as empty says that the default is meant.
             stage.missing.pop(name, None)
         elif re.search(rf"""\b{re.escape(name)}=["']?\$""", text):
+            # `ARG B=$A`: if A is missing, so is B, and A is the argument to ask for.
             stage.missing = missing_arguments.update_after_assignments(stage.missing, text, {name: value})
         elif has_default or name not in self._preamble.args or name in self._preamble.missing:
+            # `ARG A` or `ARG A=""`. A bare `ARG A` inherits from an ARG before the first FROM, if that gave
+            # A a value. Then A is missing only if it was missing there, and for lack of the same argument.
             stage.missing[name] = self._preamble.missing.get(name, name)
 
     def _parse_command_line(self, instruction: Instruction) -> tuple[str, ...]:

@@ -95,6 +95,8 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         if pods_now and not self._services.members.get_views(key):
             # Otherwise an operator that has just started would take all members for lost.
             self._follow(key, cluster, pods_now)
+        # The membership comes first: it decides how many pods there are, which may differ from the spec until
+        # a change is complete.
         outcome = await self._membership.reconcile(key, cluster, pods, pods_now)
         image = cluster.spec.image or self._services.settings.image
         children = build_raft_children(
@@ -109,6 +111,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
             return NOT_READY_REQUEUE_S
         revision = get_revision(stateful_set["spec"]["template"])
         names = list_member_names(key.name, outcome.membership.pods)
+        # The roller polls the members before it deletes a pod, and must then see the current pods.
         await self._roller.restart_next(key, cluster, names, revision, lambda: self._list_pods(cluster))
         return await self._write_status(key, cluster, outcome, revision)
 
@@ -121,10 +124,12 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         names = list_member_names(key.name, outcome.membership.pods)
         members = observe_members(names, self._list_pods(cluster), revision, views)
         status = build_cluster_status(cluster, summarize(views), members, outcome, now=services.clock.now())
+        # Events follow from the difference between two statuses, so they are posted only once the new status
+        # is stored. Otherwise the next pass would post them again.
         if await services.kube.patch_status(*key, status.wire(), uid=cluster.metadata.uid):
             rolled = derive_rollout_event(cluster.status, status)
             events = derive_membership_events(cluster.status, status, outcome.refusal)
-            for event in [*events, *([rolled] if rolled else [])]:
+            for event in filter(None, [*events, rolled]):
                 await services.post_event(key, event, uid=cluster.metadata.uid)
         if not has_condition(status.conditions, SETTLED) and status.leader is not None:
             return CHANGE_POLL_S
@@ -136,6 +141,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         make them bootstrap different clusters."""
         if cluster.status.initial_replicas is not None:
             return
+        # If a StatefulSet exists already, its members may have bootstrapped with its size.
         existing_replicas = get_replicas(self._services, key)
         cluster.status.initial_replicas = (
             cluster.spec.replicas if existing_replicas is None else existing_replicas
@@ -166,6 +172,7 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
 
     async def _reject_spec(self, key: Key, obj: Object, problem: str) -> None:
         """Reports an invalid spec in the status and as an Event, without applying any of it."""
+        # The object may not parse as a RaftCluster, so its status is edited as plain data.
         metadata = obj["metadata"]
         old_conditions = [
             Condition.model_validate(condition)

@@ -154,6 +154,7 @@ class Raft:
         committed entry; the member must then exit.
         """
         state = self._state
+        # A member sends itself only one message: a sole voter's own vote, which counts once it is synced.
         if message.to != state.id or (message.sender == state.id and type(message) is not VoteResponse):
             raise MalformedMessage(
                 f"a message from {message.sender!r} to {message.to!r} reached {state.id!r}"
@@ -344,6 +345,8 @@ class Raft:
         entries = log.take_unwritten()
         hard_state = None
         promise_ns = state.promise.longest_ns
+        # A forgotten term, vote or lease promise could allow two leaders. The commit index needs no sync,
+        # because a restarted member learns it again from the leader.
         must_sync_hard_state = (
             previous.term != state.term or previous.vote != state.vote or previous.promise_ns != promise_ns
         )
@@ -376,6 +379,7 @@ class Raft:
         self._state.promise.synced = True  # The first Ready's hard state contained the promise.
         leadership = self._roles.leadership
         if self._log.mark_synced(last_index, last_term) and leadership is not None:
+            # The leader's own copy may complete a majority, also for the entry that removes this member.
             leadership.maybe_commit()
             self._roles.step_down_if_removed()
 

@@ -133,6 +133,7 @@ class Mitigator:
         drops those that have cooled below `cool_at`.
         """
         spots = {spot.node: spot for spot in find_hot_spots(snapshot, self.settings.hot_at)}
+        # A node that is not hot now loses its entry, so that short spikes do not add up.
         self._hot_since_s = {node: self._hot_since_s.get(node, now_s) for node in spots}
         for node, spot in spots.items():
             since_s = self._hot_since_s[node]
@@ -189,6 +190,7 @@ class Mitigator:
         settings = self.settings
         if now_s - hot.hot_since_s < ACTION_DELAY_S:
             return None
+        # `_check_effects` clears the actions once the samples show them, which ends this wait.
         if hot.must_await_effect and hot.actions:
             return None
         if not snapshot.is_hot(node, snapshot.expected[node], settings.cool_at):
