@@ -19,6 +19,10 @@ from faultlab_cli.find.trials import PROMPT_RECOVERY_S, RECOVERY_S, Trial, Trial
 
 MAX_FULL_RUNS: Final = 2
 """How many runs with full periods a suspected failure gets to show itself again."""
+MIN_REDELIVERY_S: Final = 180
+MAX_REDELIVERY_S: Final = 300
+"""The bounds of the time that a queue gets to redeliver a job. The minimum is `redelivery_s` of a generated
+Locust file, from which on the audit counts such a job as lost."""
 _LASTING_DOUBTS: Final = frozenset(
     {
         "notInjected",
@@ -118,6 +122,12 @@ class Examiner:
         elif full.recovery_s is None and not UNRECOVERED_DOUBTS.isdisjoint(observation.doubts):
             result.suspicion = "the system was slow to recover, and no longer run showed whether it does"
             self._decide(run, replace(full, recovery_s=RECOVERY_S + experiment.start_s), label="recovery")
+        elif observation.has_unsettled_work and result.suspicion:
+            # Only a long wait tells a lost job from a backlog or a late redelivery.
+            spare_s = self._session.get_time_left_s() - self._session.estimate_s(full) - RECOVERY_S
+            wait_s = min(MAX_REDELIVERY_S, max(MIN_REDELIVERY_S, int(spare_s)))
+            self._session.show(f"Accepted work was left unfinished. A full run will wait {wait_s} s for it.")
+            self._decide(run, replace(full, audit_timeout_s=wait_s))
         elif run.has_passed:
             if was_suspect:  # Its damage may have shown only in a later run.
                 self._repairs.doubt_health()

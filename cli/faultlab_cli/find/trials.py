@@ -103,6 +103,8 @@ class Trial:
     has_spike: bool = False
     short_periods: ShortPeriods | None = None
     """None for an ordinary Scenario with full periods."""
+    audit_timeout_s: int = 0
+    """How long the audits may wait for unfinished work, if `find` has chosen that."""
 
     def is_own(self, violation: Violation) -> bool:
         """Returns whether the violation is of an expectation that the user wrote."""
@@ -123,7 +125,7 @@ class Trial:
             warm_up_s, settle_s, skips_idle_period = self.short_periods
             overhead_s = control_s - FULL_PERIODS_S - (IDLE_PERIOD_S if skips_idle_period else 0)
             return max(overhead_s, 0) + warm_up_s + settle_s + faults_s
-        return control_s + faults_s + (self.recovery_s or 0)
+        return control_s + faults_s + (self.recovery_s or 0) + self.audit_timeout_s
 
     def write_into(self, scenario: Document, name: str, control_s: float | None) -> Document:
         """Returns a copy of the Scenario with this name and with the trial's fields.
@@ -152,6 +154,8 @@ class Trial:
         spec = document["spec"] = {**chosen, **document["spec"], **chosen, "cleanup": "always"}
         if self.blocks_all_clients:
             spec.setdefault("minimumOperationsPerFault", MIN_OPERATIONS_PER_FAULT)
+        if self.audit_timeout_s:
+            spec.setdefault("auditTimeout", f"{self.audit_timeout_s}s")
         if self.reconnects:
             spec["load"].setdefault("reconnectEvery", _RECONNECT_EVERY)
         if self.users is not None:

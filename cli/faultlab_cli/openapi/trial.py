@@ -33,8 +33,9 @@ MAX_PASS_S: Final = 90
 SLOW_S: Final = 1.5
 """A slower operation would often exceed the default `requestTimeout` without any fault."""
 WORKER_WAIT_S: Final = 5
-"""How long a new object may take to become readable, or to settle."""
-SETTLING_READS: Final = 10
+"""How long a new object may take to become readable."""
+SETTLING_READS: Final = 30
+"""How often an unfinished object is read, at ten reads in `WORKER_WAIT_S`."""
 MAX_QUOTE_LENGTH: Final = 300
 
 
@@ -373,7 +374,9 @@ class Trial:
             first = latest | first
             if attempt and not any(map(is_busy, latest.values())):
                 return select_pending(first, latest)
-            time.sleep(WORKER_WAIT_S / SETTLING_READS)
+            if attempt >= 10 and time.monotonic() > self._deadline - MAX_PASS_S / 2:
+                break  # The remaining operations need the rest of the pass.
+            time.sleep(WORKER_WAIT_S / 10)
         return {}  # It waits for something else than a worker, as an order waits for its payment.
 
     def _confirm_audits(self) -> None:

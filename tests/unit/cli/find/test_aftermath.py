@@ -1,13 +1,17 @@
 """What `find` expects behind a service's front door."""
 
+import math
 from dataclasses import replace
 
 import pytest
 
+from faultlab_cli.find.examiner import MIN_REDELIVERY_S
 from faultlab_cli.find.observations import Traffic
+from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import LinkRate
 from faultlab_operator.scenario.resource import ScenarioSpec
 
+from tests.support import ROOT
 from tests.unit.cli.find.fakes import PASS, SHOP_TRAFFIC, Lab, fail, get_bounds, has_fault, make_shop
 
 WORKING = replace(
@@ -76,3 +80,26 @@ def test_unfinished_work_beside_a_working_worker_is_blamed_on_a_lost_job(tmp_pat
     unsettled = replace(fail("audit"), violations=[fail("audit").violations[0]._replace(is_unsettled=True)])
     lab = Lab(tmp_path, lambda spec: unsettled if spec["timeline"] else WORKING)
     assert "job" in lab.search(make_shop(is_created_per_run=True), 100).findings[0].remedy
+
+
+@pytest.mark.parametrize(("redelivery_s", "findings"), [(200, 0), (math.inf, 1)])
+def test_a_job_that_was_overtaken_gets_minutes_for_its_redelivery(tmp_path, redelivery_s, findings):
+    def behave(spec):
+        wait_s = Duration(spec.get("auditTimeout", "30s")).seconds
+        if not has_fault(spec, "reset", "bank") or wait_s >= redelivery_s:
+            return WORKING
+        if wait_s >= MIN_REDELIVERY_S:
+            return fail("audit")
+        return replace(WORKING, verdict="Inconclusive", has_unsettled_work=True, undecided_checks=["audit"])
+
+    lab = Lab(tmp_path, behave)
+    results = lab.search(make_shop(), 600)
+    assert len(results.findings) == findings
+    assert not any(result.suspicion for result in results.experiments)
+    if findings:
+        assert lab.read_reproducer()["auditTimeout"] == "300s"
+
+
+def test_a_generated_load_counts_a_job_as_lost_after_the_shortest_wait_of_a_search():
+    template = ROOT / "cli/faultlab_cli/openapi/locustfile.py.j2"
+    assert f"redelivery_s={MIN_REDELIVERY_S})" in template.read_text()

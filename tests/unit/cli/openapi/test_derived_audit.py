@@ -181,6 +181,18 @@ def test_the_trial_learns_which_fields_settle(first, last, pending):
     assert ("must settle within auditTimeout" in "\n".join(trial.describe())) == bool(pending)
 
 
+def test_the_trial_waits_for_work_that_takes_several_seconds():
+    api = Jobs()
+    reads = Counter()
+
+    def work(key):
+        reads[key] += 1
+        return {"status": "done"} if reads[key] > 20 else {}
+
+    api.work = work
+    assert [call.pending for call in run_trial(api).calls if call.audit] == [{"status": "pending"}]
+
+
 @pytest.mark.parametrize(
     ("first", "last", "work", "stuck"),
     [
