@@ -140,6 +140,8 @@ class Observation:
     failover_s: float | None = None
     per_second: float = 0.0
     """The rate of the load before any fault."""
+    cpu_share: float = 0.0
+    """The share of its machine's CPU that the run used before any fault."""
     is_shaped: bool = False
     """Whether the user's load changes its number of users by itself."""
     lead: str | None = None
@@ -175,6 +177,7 @@ def observe(
     ending = (timeline.end_ns - round(OBSERVATION_S * NS_PER_S), timeline.end_ns)
     ends_failing = bool(verdict.service) and _is_failing(requests, *ending)
     unaffected_endpoints, failed_endpoints = _classify_endpoints(requests, timeline, verdict)
+    own_cores = next((period.own_cores for period in verdict.cpu if period.name == "before"), 0)
     return Observation(
         verdict=verdict.verdict,
         folder=folder,
@@ -216,6 +219,7 @@ def observe(
         recovery_s=None if recovery_ms is None else recovery_ms / 1000,
         failover_s=None if verdict.failover_ms is None else verdict.failover_ms / 1000,
         per_second=sent.total() / before.seconds if sent else 0.0,
+        cpu_share=own_cores / max((machine.cores for machine in record.cpu), default=1),
         is_shaped=bool(record.load_shaped or record.scenario_spec.load.shape),
         lead=describe_lead(folder, routine_lines),
         exception=describe_load_exception(folder),

@@ -39,7 +39,7 @@ def describe_plan(
     yield from (f"    {line}" for line in generated_load[1:])
     yield "  Watch it under load, without faults."
     if chooses_users:
-        yield f"  If that gives too few requests, raise the number of users, to at most {MAX_CHOSEN_USERS}."
+        yield f"  If that load is too light or too heavy, change its users, to at most {MAX_CHOSEN_USERS}."
     planned = [experiment for experiment in experiments if not experiment.refusal]
     if subject.is_service and subject.members:
         members = join_names([member.name for member in subject.members])

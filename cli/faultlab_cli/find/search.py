@@ -26,7 +26,7 @@ from faultlab_cli.find.results import WRITTEN, Link, Results
 from faultlab_cli.find.services import list_advice
 from faultlab_cli.find.session import OutOfTime, Recorder, Run, Runner, Session, Stopped
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.trials import Trial, TrialBuilder
+from faultlab_cli.find.trials import WANTED_REQUESTS_PER_S, Trial, TrialBuilder
 from faultlab_operator.faults.shapes import Shape
 from faultlab_operator.judge import doubts
 
@@ -89,10 +89,10 @@ class Search:
         trial = self._builder.build_control("Watch the system without faults", self._session.draw_seed())
         control = self._run_control(trial)
         if self._chooses_users and not control.violations and (users := self._builder.choose_users(control)):
-            purpose = f"Watch it with {users} users, to get enough requests"
-            busier = self._run_control(replace(trial, users=users), purpose)
-            if busier.verdict == "Pass" or busier.proofs:
-                control = busier
+            purpose = f"Watch it with {users} users, for about {WANTED_REQUESTS_PER_S} requests a second"
+            adjusted = self._run_control(replace(trial, users=users), purpose)
+            if adjusted.verdict == "Pass" or adjusted.proofs:
+                control = adjusted
                 trial = replace(trial, users=users)
                 self._builder.users = users
             else:

@@ -58,6 +58,8 @@ By default that allows a timeout of 1 s on the dependency, but not a whole slow 
 """
 WANTED_REQUESTS_PER_S: Final = 20
 MAX_CHOSEN_USERS: Final = 50
+MAX_CPU_SHARE: Final = 0.4
+"""A system that takes more of its machine without any fault lacks the room to work off a backlog."""
 HEALTHY_ERROR_RATE: Final = {"check": "errorRate", "during": "before", "atMost": "0.05"}
 LEAK_ROUNDS: Final = 3
 MAX_EXPECTATIONS: Final = 16
@@ -383,8 +385,17 @@ class TrialBuilder:
         return replace(trial, short_periods=periods)
 
     def choose_users(self, control: Observation) -> int | None:
-        """Returns a larger number of users if the run without faults had too few requests; otherwise None."""
-        if control.is_shaped or not 0 < control.per_second < 0.8 * WANTED_REQUESTS_PER_S:
+        """Returns a number of users that suits the run without faults better, or None.
+
+        It is larger if the run had too few requests, and smaller if a generated load was needlessly heavy.
+        """
+        is_too_light = 0 < control.per_second < 0.8 * WANTED_REQUESTS_PER_S
+        is_too_heavy = (
+            self._subject.has_generated_load
+            and control.cpu_share > MAX_CPU_SHARE
+            and control.per_second > 1.5 * WANTED_REQUESTS_PER_S
+        )
+        if control.is_shaped or not (is_too_light or is_too_heavy):
             return None
         users = self._subject.load.get("users", LoadTestSpec.model_fields["users"].default)
         return min(MAX_CHOSEN_USERS, math.ceil(int(users) * WANTED_REQUESTS_PER_S / control.per_second))

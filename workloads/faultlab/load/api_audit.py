@@ -173,7 +173,9 @@ class CreateAudit:
         creates = list(self.acknowledged)
         for create in list_replaced(creates):
             create.state = State.LOST
-        self._poll(host, [create for create in creates if create.path and create.state is not State.LOST])
+        # The newest show whether the workers run again, so they come first in case the time does not suffice.
+        readable = [create for create in creates[::-1] if create.path and create.state is not State.LOST]
+        self._poll(host, readable)
         lost = []
         unknown = []
         for create in creates:
@@ -186,7 +188,8 @@ class CreateAudit:
         if lost and self._is_draining:
             raise UndecidedError("objects were still arriving: raise auditTimeout")
         if unknown and not lost:
-            raise UndecidedError(f"{len(unknown)} objects could not be recognized, such as {unknown[0]}")
+            problem = "could not be recognized, or read within auditTimeout"
+            raise UndecidedError(f"{len(unknown)} objects {problem}, such as {unknown[0]}")
         return lost
 
     def find_unsettled(self, redelivery_s: float) -> list[str]:

@@ -88,6 +88,11 @@ def test_a_bound_that_a_busy_machine_may_have_broken_is_undecided(tmp_path):
     assert observe(judged(sample, tmp_path), tmp_path, 30).undecided_checks == ["p99 during fault"]
 
 
+def test_the_share_of_the_cpu_leaves_out_other_programs(tmp_path):
+    sample = measured(service_run(between(BEGINS, ENDS, SLOW), ERRORS), NEIGHBOUR, 0, ENDS)
+    assert observe(judged(sample, tmp_path), tmp_path, 30).cpu_share == pytest.approx(0.15, abs=0.01)
+
+
 def test_only_clear_growth_is_suspected_of_being_a_leak(tmp_path):
     verdict = judge_usage(tmp_path, [container(step(20)), container(step(5), pod="db-0")])
     assert observe(verdict, tmp_path, 30).growths == [Growth("web", Resource.FILE_DESCRIPTORS, 20)]

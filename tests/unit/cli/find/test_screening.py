@@ -181,6 +181,17 @@ def test_a_thin_load_gets_more_users_if_the_system_carries_them(
     assert get_spec(lab, "reset")["load"].get("users") == users
 
 
+@pytest.mark.parametrize(
+    ("is_generated", "cpu_share", "users"), [(True, 0.6, 10), (True, 0.2, None), (False, 0.6, None)]
+)
+def test_a_generated_load_that_leaves_no_room_for_a_backlog_gets_fewer_users(
+    tmp_path, is_generated, cpu_share, users
+):
+    lab = Lab(tmp_path, lambda _: replace(PASS, per_second=40, cpu_share=cpu_share))
+    lab.search(replace(make_shop(), has_generated_load=is_generated), 60, chooses_users=True)
+    assert get_spec(lab, "reset")["load"].get("users") == users
+
+
 @pytest.mark.parametrize(("failover_s", "duration"), [(0.5, "4s"), (5, "11s"), (20, "25s"), (None, "25s")])
 def test_a_stores_faults_outlast_its_measured_failover(tmp_path, failover_s, duration):
     lab = Lab(tmp_path, lambda _: replace(PASS, failover_s=failover_s))
