@@ -44,7 +44,7 @@ def describe_plan(
     if subject.is_service and subject.members:
         members = join_names([member.name for member in subject.members])
         yield f"  On each link among {members} that carries work:"
-        yield "    reset its connections, also the idle ones, cut it, and lose its responses;"
+        yield "    reset all or some of its connections, cut it, and lose its responses;"
         yield f"    slow it down, also under {SPIKE_FACTOR} times the load;"
         yield "    if its caller may be replaced, do that while the dependency is down;"
         yield "    for HTTP and gRPC also fail its calls, rate-limit them, and let them hang."

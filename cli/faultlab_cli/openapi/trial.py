@@ -14,7 +14,16 @@ from typing import Any, Final
 
 import httpx
 
-from faultlab.load.api_audit import BY_ID, Create, State, is_busy, list_replaced, read_values, select_pending
+from faultlab.load.api_audit import (
+    BY_ID,
+    Create,
+    State,
+    count_listings,
+    is_busy,
+    list_replaced,
+    read_values,
+    select_pending,
+)
 from faultlab.load.api_calls import USER_NAME, Call, Client, Id, Login, build_path
 from faultlab.masking import Masker
 from faultlab.text import format_count, join_names
@@ -262,6 +271,12 @@ class Trial:
         )
         if may_use_account and not ids and USER_NAME.fullmatch(",".join(PARAMETER.findall(operation.path))):
             values = ("{account}",)
+        # A service may ignore an unknown name and change another object, which only a copy can afford.
+        is_upsert = (
+            self._is_isolated and operation.method == "PUT" and operation.route.count("{") == 1 and not values
+        )
+        if is_upsert:
+            values = (UNIQUE,)
         if operation.item and not values and operation.name not in self._sampled:
             raise LeftOut(Reason.NO_ID)
         allows_actions = self._is_isolated or operation.name in self._named_actions
@@ -284,6 +299,10 @@ class Trial:
                 if operation.method == "POST":
                     call = self._examine_create(operation, call)
                     self._send(call)  # Its audit must still find this object at the end of the trial.
+                    call = call._replace(listed_by=self._find_list(operation, call))
+                elif is_upsert and (reader := self._reads.get(operation.route)):
+                    call = call._replace(audit=Call(reader.name, (Id(call.name, "path:0"),)), shows=UNIQUE)
+                    self._send(call)
                 elif operation.method == "GET" and operation.route != operation.item:
                     self._examine_list(operation)
                 self.calls.append(call)
@@ -352,6 +371,22 @@ class Trial:
                 (self._own if is_shown or is_new else self._listed).setdefault(item, ids)
         return call._replace(pending=self._learn_pending(call)) if call.audit else call
 
+    def _find_list(self, operation: Operation, call: Call) -> str:
+        """Returns the name of the read that lists the call's latest object once; empty if none does.
+
+        That is the read of the create's own collection, or of the parent that the collection belongs to.
+        """
+        fields = self._client.objects[call.name]
+        ids = [fields[f"path:{index}"] for index in range(len(call.ids))]
+        for route in (operation.route, operation.item):
+            if reader := self._reads.get(route):
+                path = build_path(Call(reader.name), ids)
+                response = self._service.request("GET", path, headers=self._client.headers)
+                with contextlib.suppress(ValueError, RecursionError):
+                    if response.is_success and count_listings(response.json())[fields[UNIQUE]] == 1:
+                        return reader.name
+        return ""
+
     def _confirm_calls(self) -> None:
         """Repeats each call on the objects that were written to and on new ones, and drops it if it fails."""
         newcomer = self._client.fork()
@@ -386,7 +421,9 @@ class Trial:
         self._indistinct = {create.name for create in list_replaced(creates)}
         for create in {create.name: create for create in creates}.values():
             # A service may answer for any id, and then a lost object would look like a stored one.
-            unknown = replace(create, path=create.path.replace(create.key, _make_unknown_id(create.key)))
+            key = _make_unknown_id(create.key)
+            shows = key if create.shows == create.key else create.shows
+            unknown = replace(create, path=create.path.replace(create.key, key), shows=shows)
             if unknown.classify(self._get_object(unknown)) is State.SETTLED:
                 self._indistinct.add(create.name)
         unreliable = set(self._indistinct)
@@ -456,7 +493,9 @@ class Trial:
         if audited:
             yield f"The audit reads back every acknowledged {join_names(audited)}."
         elif self.list_writes():
-            yield "No create could be read back reliably, so there is no audit, and lost data goes unnoticed."
+            yield "No create could be read back reliably, so lost data goes unnoticed."
+        if listed := [call.name for call in self.calls if call.listed_by]:
+            yield f"An audit looks for duplicates of {join_names(listed)}."
 
 
 def _make_unknown_id(key: str) -> str:

@@ -341,6 +341,14 @@ _DECLARED: Final = (
         # Some calls must get through, or nothing that an audit could check would be acknowledged.
         percent=50,
     ),
+    # Only a fault that lets a request's earlier calls through reaches the retry of its later ones.
+    Shape(
+        "flaky",
+        "Reset some of the connections of {}",
+        partial(_build_network_fault, reset={"percent": "10"}),
+        scope="link",
+        found=1,
+    ),
     Shape(
         "coldStart",
         "Start the caller of {} while its dependency is down",

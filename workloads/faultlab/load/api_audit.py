@@ -1,4 +1,4 @@
-"""Audits the creates of a generated load: each object must still be there, and its work must finish.
+"""Audits the creates of a generated load: each object must be there once, and its work must finish.
 
 The trial uses this module too. It runs in the command line, which must not import Locust.
 """
@@ -6,6 +6,7 @@ The trial uses this module too. It runs in the command line, which must not impo
 import os
 import re
 import time
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -22,6 +23,7 @@ RECENT_S: Final = 2
 """The creates of the load's last seconds came after the recovery, so no fault has touched their work."""
 MIN_STALLED_SHARE: Final = 0.2
 """The share of those that stays unfinished if a worker has stalled, or one of its few processes."""
+_UNIQUE_TEXT: Final = re.compile("fl[0-9a-f]{10}")
 _BUSY: Final = re.compile(
     r"(?i)pending|(en)?queued|waiting|scheduled|received|started|running|processing|retry(ing)?|in.?progress"
 )
@@ -69,6 +71,23 @@ def read_fields(response: Any) -> dict[str, Any]:
         if ids:
             break
     return ids
+
+
+def count_listings(body: Any) -> Counter[str]:
+    """Returns, for each unique text of the load, the most items of one list in a JSON value that have it.
+
+    Only an item's own fields count, because several items may embed the same parent.
+    """
+    counts: Counter[str] = Counter()
+    if isinstance(body, dict):
+        for value in body.values():
+            counts |= count_listings(value)
+    elif isinstance(body, list):
+        for item in body:
+            values = item.values() if isinstance(item, dict) else [item]
+            text = " ".join(value for value in values if isinstance(value, str))
+            counts.update(set(_UNIQUE_TEXT.findall(text)))
+    return counts
 
 
 def _get_last_segment(path: str) -> str:
@@ -125,9 +144,7 @@ class Create:
             is_found = has_id
         else:
             # The service may rewrite the text. But the text of another create means that its id was reused.
-            is_found = self.shows in response.text or (
-                has_id and not re.search("fl[0-9a-f]{10}", response.text)
-            )
+            is_found = self.shows in response.text or (has_id and not _UNIQUE_TEXT.search(response.text))
         if not is_found:
             # Without `shows`, as in a file of 0.5.0, nothing says that a stored object would look different.
             return State.LOST if self.shows else State.UNKNOWN
@@ -161,6 +178,8 @@ class CreateAudit:
     def __init__(self, headers: dict[str, str]) -> None:
         self.headers = headers
         self.acknowledged: list[Create] = []
+        self.listed: dict[str, set[str]] = {}
+        """The unique texts of the acknowledged creates, by the path whose response lists them."""
         self.wait_s = 0.0
         """The longest time for which `find_lost` waits."""
         self._is_draining = False
@@ -213,6 +232,21 @@ class CreateAudit:
                 f"set auditTimeout to {redelivery_s:g}s to decide"
             )
         return stuck
+
+    def find_duplicates(self, host: str) -> list[str]:
+        """Names the creates that were sent once, and are listed more often. Raises if a read fails."""
+        import requests
+
+        duplicates = []
+        session = requests.Session()
+        for path, texts in list(self.listed.items()):
+            response = session.get(host + path, headers=self.headers, timeout=5, allow_redirects=False)
+            if response.status_code >= 500:
+                raise UndecidedError(f"GET {path} answered {response.status_code}")
+            if response.status_code == 200:
+                counts = count_listings(response.json())
+                duplicates += [f"{text} in {path}" for text in texts if counts[text] > 1]
+        return duplicates
 
     def _poll(self, host: str, creates: list[Create]) -> None:
         """Updates the states of the creates until all have settled or the time is over."""

@@ -48,6 +48,7 @@ class Call(NamedTuple):
     shows: str = ""  # The text by which the audit recognizes the object, or {id} if only its id does.
     is_action: bool = False  # Whether a POST may change the objects whose ids it gets.
     pending: Mapping[str, Any] = {}  # The values that a new object loses once its work is done.
+    listed_by: str = ""  # The read, with the same ids, that lists each new object once.
 
 
 class Login(NamedTuple):
@@ -101,6 +102,7 @@ class Client:
         self._given_headers = dict(headers)
         self.objects: dict[str, dict[str, Any]] = {}
         self.acknowledged: list[Create] = []
+        self.listed: dict[str, set[str]] = {}
         self.name = f"fl{uuid4().hex[:10]}"
         self.password = f"Aa1!{uuid4().hex[:16]}"
         self.account = self.name
@@ -146,6 +148,8 @@ class Client:
         if 200 <= response.status_code < 300:
             fields = read_fields(response) | {f"path:{index}": value for index, value in enumerate(ids)}
             self.objects[call.name] = fields | {"{unique}": unique}
+            if call.listed_by:
+                self.listed.setdefault(build_path(Call(call.listed_by), ids), set()).add(unique)
             if call.audit:
                 shows = self.fill(call.shows, unique)
                 create = Create(call.name, (target, body), response.status_code, shows, call.pending)
@@ -219,6 +223,7 @@ class Api(CreateAudit):
 
         client = Client(request, self.calls, self.headers)
         client.acknowledged = self.acknowledged
+        client.listed = self.listed
         client.account = (self._account or client).account
         return client
 

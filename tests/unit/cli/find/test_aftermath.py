@@ -46,7 +46,7 @@ def test_a_stalled_worker_is_found_and_restarted_and_its_reproducer_carries_the_
 def test_a_service_that_may_have_a_cache_must_resume_only_the_calls_that_the_fault_stopped(tmp_path):
     lab = Lab(tmp_path, lambda _: WORKING)
     lab.search(make_shop(is_created_per_run=True), 400)
-    specs = [scenario["spec"] for scenario in lab.scenarios if has_fault(scenario["spec"], "reset")]
+    specs = [scenario["spec"] for scenario in lab.scenarios if has_fault(scenario["spec"], "idle")]
     watched = {spec["title"].rpartition(" of ")[2] for spec in specs if "web" in list_watched(spec)}
     assert (len(specs), watched) == (3, {"web → database"})
 

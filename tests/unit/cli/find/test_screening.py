@@ -31,7 +31,7 @@ STUCK = fail("recovered", ends_failing=True)
 
 
 def resets_database(spec):
-    return has_fault(spec, "reset", "database")
+    return has_fault(spec, "reset", "idle", "database")
 
 
 def get_spec(lab, label):
@@ -105,7 +105,7 @@ def test_damage_that_appears_in_the_next_run_is_traced_to_its_fault(tmp_path, sy
         return fail(*symptom.proofs, "restarts") if resets_database(spec) and not is_short(spec) else PASS
 
     lab = Lab(tmp_path, behave)
-    (finding,) = lab.search(make_shop(), 420).findings
+    (finding,) = lab.search(make_shop(), 440).findings
     assert finding.title == "Reset the connections of web → database"
     assert lab.get_outcome("partition", "web → database") == "survived"
     assert lab.labels.index("confirm-1") < len(lab.results.singles) + 8, "it needs no second pass"

@@ -233,3 +233,75 @@ def test_work_that_was_overtaken_fails_only_after_the_time_for_a_redelivery(monk
         with pytest.raises(UndecidedError, match="may yet redeliver"):
             load.find_unsettled()
         assert len(load.find_unsettled(redelivery_s=20)) == 10
+
+
+class Threads(Notes):
+    """A note lists its comments, each of which embeds the note. A comment is stored `copies` times."""
+
+    copies = 1
+
+    def answer(self, method, path, body, credential):
+        status, content = super().answer(method, path, body, credential)
+        if path.endswith("/comments") and status == 201:
+            note = self.notes[path.split("/")[2]]
+            comment = {**body, "note": {"title": note["title"]}}
+            note["comments"] = note.get("comments", []) + [comment] * self.copies
+        return status, content
+
+
+@pytest.mark.parametrize(("copies", "duplicates"), [(1, 0), (2, 3)])
+def test_a_create_that_is_stored_twice_is_found_in_the_list_of_its_parent(copies, duplicates):
+    api = Threads()
+    trial = run_trial(api)
+    creates = [call for call in trial.calls if call.listed_by]
+    assert [call.listed_by for call in creates] == ["GET /notes", "GET /notes/{note_id}"]
+    api.copies = copies
+    audit = Api(trial.calls, {})
+    with serve(api) as http:
+        client = Client(Service(http, {}).request, trial.calls, {})
+        client.listed = audit.listed
+        for _ in range(3):
+            client.send(creates[1])
+        assert len(audit.find_duplicates(str(http.base_url))) == duplicates
+        api.answers["GET /notes"] = (503, {})
+        with pytest.raises(UndecidedError, match="GET /notes answered 503"):
+            audit.find_duplicates(str(http.base_url))
+
+
+def test_a_create_that_is_always_listed_twice_has_no_audit_of_duplicates():
+    api = Threads()
+    api.copies = 2
+    assert [call.name for call in run_trial(api).calls if call.listed_by] == ["POST /notes"]
+
+
+class Upserts(Notes):
+    """Creates notes only by PUT."""
+
+    def __init__(self):
+        super().__init__()
+        self.notes.clear()
+        self.paths.pop("/notes")
+
+    def answer(self, method, path, body, credential):
+        if method == "PUT":
+            self.notes[path.rpartition("/")[2]] = body
+        return super().answer(method, path, body, credential)
+
+
+def test_a_put_to_a_new_name_is_an_audited_create_in_an_isolated_copy_only():
+    api = Upserts()
+    run_trial(api)
+    assert api.list_writes() == []
+    trial = run_trial(api, is_isolated=True)
+    with serve(api) as client:
+        load = Load(client, trial)
+        load.create(4)
+        lost, _ = api.notes.popitem()
+        assert load.find_lost() == [f"/notes/{lost}"]
+
+
+def test_a_put_has_no_audit_if_a_read_echoes_any_name():
+    api = Upserts()
+    api.read = lambda key: (200, {"name": key})
+    (call,) = [call for call in run_trial(api, is_isolated=True).calls if call.name.startswith("PUT")]
+    assert call.audit is None

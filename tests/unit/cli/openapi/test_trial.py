@@ -100,7 +100,7 @@ def test_the_file_defines_only_the_load_and_masking_leaves_it_unchanged():
     assert_mentions(text, "api_key", "password", "assert not lost")
     assert mask_source(Masker(), text) == text
     defined = [node.name for node in ast.parse(text).body if isinstance(node, ast.ClassDef | ast.FunctionDef)]
-    assert defined == ["log_in", "Visitor", "acknowledged_creates_are_readable"]
+    assert defined == ["log_in", "Visitor", "acknowledged_creates_are_readable", "no_create_is_stored_twice"]
 
 
 def test_actions_are_never_called():
