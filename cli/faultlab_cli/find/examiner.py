@@ -16,6 +16,7 @@ from faultlab_cli.find.results import ExperimentResult
 from faultlab_cli.find.session import OutOfTime, Run, Session
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.trials import PROMPT_RECOVERY_S, RECOVERY_S, Trial, TrialBuilder, build_leak_trial
+from faultlab_operator.runs.resource_usage import Resource
 
 MAX_FULL_RUNS: Final = 2
 """How many runs with full periods a suspected failure gets to show itself again."""
@@ -62,6 +63,8 @@ class Examiner:
         self.results: dict[Experiment, ExperimentResult] = {}
         """The planned experiments in their order. Only this class changes a result once it is here."""
         self._run_in_full: set[Experiment] = set()
+        self._pool_sizes: dict[tuple[str, Resource], float] = {}
+        """The usage of a workload's resource that repeating a fault has shown to be a full pool."""
 
     def examine(self, experiment: Experiment, *, in_full: bool = False) -> None:
         """Runs an experiment and confirms its failure, unless it may not run or lacks the time."""
@@ -234,7 +237,12 @@ class Examiner:
         is_plain = experiment.build_shorter and not (experiment.killed or experiment.shape.has_spike)
         # In a short run, a store is still growing with the pools of its callers.
         stores = [member.name for member in self._subject.members if member.store and trial.short_periods]
-        growths = [growth for growth in observation.growths if growth.workload not in stores]
+        growths = [
+            growth
+            for growth in observation.growths
+            if growth.workload not in stores
+            and growth.level > self._pool_sizes.get((growth.workload, growth.resource), -1)
+        ]
         if growths and is_plain and self._subject.is_service and len(trial.timeline) == 1:
             workloads = join_names(sorted({growth.workload for growth in growths}))
             result = self.results[experiment]
@@ -243,6 +251,8 @@ class Examiner:
             repeated = self._confirm(experiment, build_leak_trial(trial, growths), "leak")
             if repeated and repeated.has_passed:
                 result.suspicion = None
+                for growth in growths:  # Every stall fills the same pools, give or take a few.
+                    self._pool_sizes[growth.workload, growth.resource] = 1.1 * growth.level
 
     def _record_failure(self, failure: Run) -> None:
         """Marks the experiment as failed, with the finding that has its worst violation."""

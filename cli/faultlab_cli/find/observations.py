@@ -86,6 +86,8 @@ class Growth(NamedTuple):
     workload: str
     resource: Resource
     amount: int
+    level: int = 0
+    """The usage after the fault."""
 
 
 @dataclass(frozen=True)
@@ -369,7 +371,7 @@ def _find_growths(run: RecordedRun) -> list[Growth]:
         if container.state != "running" or comparison.is_new(container):
             continue
         growths += [
-            Growth(container.workload, growth.resource, growth.amount)
+            Growth(container.workload, growth.resource, growth.amount, growth.after)
             for growth in comparison.compare(container)
             if 2 * growth.amount > growth.tolerance
         ]

@@ -47,6 +47,7 @@ def describe_plan(
         yield "    reset all or some of its connections, cut it, and lose its responses;"
         yield f"    slow it down, also under {SPIKE_FACTOR} times the load;"
         yield "    if its caller may be replaced, do that while the dependency is down;"
+        yield "    if it leads from a worker to a broker with a volume, kill the broker while messages wait;"
         yield "    for HTTP and gRPC also fail its calls, rate-limit them, and let them hang."
         yield "  On each of these workloads, if it has work:"
         shapes: dict[str, list[str]] = {}

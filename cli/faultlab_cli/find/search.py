@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final
 
+from faultlab.text import format_count
 from faultlab_cli.find.dependencies import describe_dependencies
 from faultlab_cli.find.examiner import Examiner
 from faultlab_cli.find.experiments import (
@@ -88,6 +89,7 @@ class Search:
         """Runs the subject without faults, and returns that run. Raises Stopped unless it passes."""
         trial = self._builder.build_control("Watch the system without faults", self._session.draw_seed())
         control = self._run_control(trial)
+        trial = replace(trial, users=self._builder.users)
         if self._chooses_users and not control.violations and (users := self._builder.choose_users(control)):
             purpose = f"Watch it with {users} users, for about {WANTED_REQUESTS_PER_S} requests a second"
             adjusted = self._run_control(replace(trial, users=users), purpose)
@@ -119,12 +121,22 @@ class Search:
     def _run_control(self, trial: Trial, purpose: str = "") -> Observation:
         """Runs the trial without faults, and repeats it with a changed load if the system cannot keep up."""
         control = self._session.run(trial, "control", purpose)
-        while (control.rate_limited or control.has_unsettled_work) and (
-            subject := self._reduce_load(control)
-        ):
-            self._subject = subject
-            self._session.replace_subject(subject)
-            control = self._session.run(trial, "control", purpose="Watch it again, with the changed load")
+        while control.rate_limited or control.has_unsettled_work:
+            users = self._builder.count_users()
+            # Without the audit of accepted work, lost jobs would go unseen. So fewer users are tried first.
+            if control.has_unsettled_work and self._chooses_users and users > 1 and not control.violations:
+                self._builder.users = max(1, users // 4)
+                purpose = (
+                    f"Watch it with {format_count(self._builder.users, 'user')}, as the workers fell behind"
+                )
+                trial = replace(trial, users=self._builder.users)
+            elif subject := self._reduce_load(control):
+                self._subject = subject
+                purpose = "Watch it again, with the changed load"
+            else:
+                break
+            self._session.replace_subject(self._subject)
+            control = self._session.run(trial, "control", purpose)
         return control
 
     def _plan(self, control: Observation) -> None:

@@ -157,6 +157,19 @@ class ServicePlanner:
                     bounds=shape.bounds,
                     dependents=self._find_dependents(caller),
                 )
+        is_worker = caller is not self._subject.front and caller.name not in self._called
+        may_be_broker = callee.store is not None and callee.store.use != "database"
+        # A broker without a volume is not meant to keep its messages.
+        if is_worker and may_be_broker and callee.has_volume and callee.restarts_containers:
+            title = f"Kill {callee.name} while {caller.name} is cut off, and messages wait"
+            backlog = replace(aim, container=choose_container([callee]))
+            yield replace(
+                self._build_on(callee, SHAPES["killWithBacklog"], backlog),
+                target=name,
+                title=title,
+                killed=(callee.name,),
+                start_s=_get_start_s(callee),
+            )
         if caller.kind != "Pod":
             start_s = _get_start_s(caller)
             cold_start = self._build_outage(

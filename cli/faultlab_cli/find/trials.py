@@ -380,7 +380,9 @@ class TrialBuilder:
             fault_s = max(OPERATIONS_MARGIN * needed_s, 2 * failover_s + 1)
             periods = ShortPeriods(2, 2)
         # A bound of the user's on the time of the fault would mean something else for a shorter fault.
-        if experiment.build_shorter and not any(entry.get("during") == "fault" for entry in self._own):
+        has_own_bound = any(entry.get("during") == "fault" for entry in self._own)
+        # To show that no request fails takes more requests than a short fault may meet.
+        if experiment.build_shorter and not (has_own_bound or NO_ERRORS in trial.expect):
             trial = replace(trial, timeline=experiment.build_shorter(max(SHORT_FAULT_S, round(fault_s, 1))))
         return replace(trial, short_periods=periods)
 
@@ -395,10 +397,14 @@ class TrialBuilder:
             and control.cpu_share > MAX_CPU_SHARE
             and control.per_second > 1.5 * WANTED_REQUESTS_PER_S
         )
-        if control.is_shaped or not (is_too_light or is_too_heavy):
+        if self.users or control.is_shaped or not (is_too_light or is_too_heavy):
             return None
-        users = self._subject.load.get("users", LoadTestSpec.model_fields["users"].default)
-        return min(MAX_CHOSEN_USERS, math.ceil(int(users) * WANTED_REQUESTS_PER_S / control.per_second))
+        users = self.count_users() * WANTED_REQUESTS_PER_S / control.per_second
+        return min(MAX_CHOSEN_USERS, math.ceil(users))
+
+    def count_users(self) -> int:
+        """Returns the number of users in the trials that are built now."""
+        return self.users or int(self._subject.load.get("users", LoadTestSpec.model_fields["users"].default))
 
 
 def build_leak_trial(trial: Trial, growths: Sequence[Growth]) -> Trial:

@@ -349,6 +349,14 @@ _DECLARED: Final = (
         scope="link",
         found=1,
     ),
+    # A broker whose worker keeps up holds no messages, so a plain kill cannot lose any.
+    Shape(
+        "killWithBacklog",
+        "Kill the broker of {} while messages wait",
+        _build_kill_during_partition,
+        scope="special",
+        found=1,
+    ),
     Shape(
         "coldStart",
         "Start the caller of {} while its dependency is down",

@@ -7,6 +7,7 @@ import pytest
 
 from faultlab_cli.find.examiner import MIN_REDELIVERY_S
 from faultlab_cli.find.observations import Traffic
+from faultlab_cli.find.planner import list_experiments
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import LinkRate
 from faultlab_operator.scenario.resource import ScenarioSpec
@@ -103,3 +104,25 @@ def test_a_job_that_was_overtaken_gets_minutes_for_its_redelivery(tmp_path, rede
 def test_a_generated_load_counts_a_job_as_lost_after_the_shortest_wait_of_a_search():
     template = ROOT / "cli/faultlab_cli/openapi/locustfile.py.j2"
     assert f"redelivery_s={MIN_REDELIVERY_S})" in template.read_text()
+
+
+def test_slow_workers_get_fewer_users_before_their_audit_is_given_up(tmp_path):
+    behind = replace(WORKING, verdict="Inconclusive", has_unsettled_work=True)
+    calm = replace(WORKING, per_second=4)
+    lab = Lab(tmp_path, lambda spec: behind if spec["load"].get("users", 20) > 1 else calm)
+    given_up = []
+    results = lab.search(make_shop(), 60, chooses_users=True, reduce_load=given_up.append)
+    assert [scenario["spec"]["load"].get("users") for scenario in lab.scenarios[:4]] == [None, 5, 1, 1]
+    assert (given_up, results.exit_code) == ([], 0)
+
+
+@pytest.mark.parametrize(("has_volume", "targets"), [(True, ["bank → cache"]), (False, [])])
+def test_a_workers_broker_is_killed_with_a_backlog_if_it_has_a_volume_and_may_be_killed(has_volume, targets):
+    shop = make_shop()
+    (cache,) = [member for member in shop.members if member.name == "cache"]
+    object.__setattr__(cache, "has_volume", has_volume)
+    for allows_data_loss in (False, True):
+        planned = list_experiments(shop, WORKING, allows_data_loss=allows_data_loss)
+        kills = [experiment for experiment in planned if experiment.shape.name == "killWithBacklog"]
+        assert [experiment.target for experiment in kills] == targets
+        assert all(bool(experiment.refusal) != allows_data_loss for experiment in kills)

@@ -45,7 +45,8 @@ def test_every_link_and_workload_gets_its_best_fault_first_and_proven_shapes_com
     assert {experiment.target for experiment in experiments[: len(targets)]} == targets
     assert set(shapes[: len(targets)]) == {"fail", "reset", "kill"}
     before_clock = shapes[: shapes.index("clock")]
-    assert {shape.name for shape in SERVICE_SHAPES if shape.found} <= set(before_clock)
+    proven = {shape.name for shape in SERVICE_SHAPES if shape.found}
+    assert proven - set(before_clock) == {"killWithBacklog"}, "the shop has no broker"
     assert 2 <= before_clock.count("partition") < shapes.count("partition")
 
 

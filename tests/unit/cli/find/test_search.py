@@ -28,6 +28,7 @@ from tests.unit.cli.find.fakes import (
     fail,
     get_bounds,
     has_fault,
+    is_short,
     list_faults,
     make_shop,
     make_store,
@@ -264,6 +265,16 @@ def test_growth_is_a_leak_only_if_it_goes_on_when_the_fault_is_repeated(tmp_path
     assert (len(results.findings), results.exit_code) == (findings, findings)
     leak = lab.scenarios[lab.labels.index("leak")]["spec"]
     assert leak["expect"] == [{"check": "noLeaks", "of": "web", "tolerance": {"fileDescriptors": 80}}]
+
+
+def test_a_pool_that_every_stall_fills_is_examined_once_and_a_higher_level_again(tmp_path):
+    def behave(spec):
+        level = 80 if has_fault(spec, "pause", "web") else 40
+        return replace(PASS, growths=[Growth("web", Resource.THREADS, 32, level)] if is_short(spec) else [])
+
+    lab = Lab(tmp_path, behave)
+    assert lab.search(make_shop(), 600).exit_code == 0
+    assert lab.labels.count("leak") == 2
 
 
 def test_under_an_audit_a_protected_workload_is_refused_because_it_is_protected():
