@@ -4,7 +4,7 @@
     python benchmarks/find.py library --only kafka-acks-one --nemesis .venv/bin/faultlab
     python benchmarks/find.py shop [--context kind-faultlab]
     python benchmarks/find.py apps --only FOLDER --disposable db [--fix web]
-    python benchmarks/find.py compose --only FOLDER [--twin] [--first]
+    python benchmarks/find.py compose --only FOLDER [--twin] [--first] [--optional redis]
     python benchmarks/find.py healthy
     python benchmarks/find.py files --only A.yaml B.yaml --repair env.BUG=none [--client client.py]
 
@@ -252,7 +252,8 @@ class Bench:
             is_confirmed = any(result.finding and not result.shortened for result in results.experiments)
             return self.options.first and is_confirmed
 
-        record = summarize(self.search("find", [compose_file, "--allow-writes"], is_done))
+        optional = [f"--optional={name}" for name in self.options.optional]
+        record = summarize(self.search("find", [compose_file, "--allow-writes", *optional], is_done))
         if self.options.twin:
             return record | {"isTwin": True}
         arguments = ["--compose", compose_file, "--locustfile", str(self.folder / "find" / "locustfile.py")]
@@ -343,6 +344,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--fix", metavar="DEPLOYMENT", help="for apps: the alternative has FIXED=1 there")
     parser.add_argument("--twin", action="store_true", help="for compose: search the repaired twin")
     parser.add_argument("--first", action="store_true", help="for compose: stop at the first confirmation")
+    parser.add_argument("--optional", nargs="+", default=[], help="for compose: services that may be away")
     parser.add_argument("--client", type=Path, help="for files: the client of the load")
     parser.add_argument("--set", action="append", default=[], help="for files: a setting of the search")
     parser.add_argument(
