@@ -105,6 +105,8 @@ class Observation:
     has_recovered: bool = False
     """Whether a service was seen to be back to normal, also behind its front door."""
     has_audit: bool = False
+    audit_s: float = 0.0
+    """How long the audits took, which includes their wait for the workers."""
     has_correct_responses: bool = False
     """Whether responses had a 2xx status, and the load accepted them all."""
     has_leader: bool = False
@@ -190,6 +192,7 @@ def observe(
         has_recovered=bool(verdict.service and verdict.service.recovered)
         and all(check.result == "pass" for check in verdict.checks if check.check in AFTERMATH_CHECKS),
         has_audit=any(check.check == "audit" for check in verdict.checks),
+        audit_s=sum(check.time_ms for check in verdict.checks if check.check == "audit") / 1000,
         has_unsettled_work=any(check.unsettled for check in verdict.checks),
         has_correct_responses=bool(verdict.service)
         and check_wrong_responses(requests, timeline).result == "pass",

@@ -33,6 +33,8 @@ from faultlab_operator.judge import doubts
 
 MAX_UNUSABLE_DRAWS: Final = 100
 """The search ends once this many pairs in a row were tried already, or do not fit into the budget."""
+MAX_BACKLOG_S: Final = 15
+"""Workers that need longer after a run without faults would not finish within `auditTimeout` after one."""
 
 
 class Search:
@@ -121,23 +123,25 @@ class Search:
     def _run_control(self, trial: Trial, purpose: str = "") -> Observation:
         """Runs the trial without faults, and repeats it with a changed load if the system cannot keep up."""
         control = self._session.run(trial, "control", purpose)
-        while control.rate_limited or control.has_unsettled_work:
+        while True:
             users = self._builder.count_users()
+            has_backlog = self._subject.has_generated_load and control.audit_s > MAX_BACKLOG_S
             # Without the audit of accepted work, lost jobs would go unseen. So fewer users are tried first.
-            if control.has_unsettled_work and self._chooses_users and users > 1 and not control.violations:
+            if has_backlog and self._chooses_users and users > 1 and not control.violations:
                 self._builder.users = max(1, users // 4)
                 purpose = (
                     f"Watch it with {format_count(self._builder.users, 'user')}, as the workers fell behind"
                 )
                 trial = replace(trial, users=self._builder.users)
-            elif subject := self._reduce_load(control):
+            elif (control.rate_limited or control.has_unsettled_work) and (
+                subject := self._reduce_load(control)
+            ):
                 self._subject = subject
                 purpose = "Watch it again, with the changed load"
             else:
-                break
+                return control
             self._session.replace_subject(self._subject)
             control = self._session.run(trial, "control", purpose)
-        return control
 
     def _plan(self, control: Observation) -> None:
         """Lists the experiments that suit what the control showed. Results of an earlier call are kept."""

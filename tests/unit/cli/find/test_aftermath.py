@@ -106,12 +106,19 @@ def test_a_generated_load_counts_a_job_as_lost_after_the_shortest_wait_of_a_sear
     assert f"redelivery_s={MIN_REDELIVERY_S})" in template.read_text()
 
 
-def test_slow_workers_get_fewer_users_before_their_audit_is_given_up(tmp_path):
-    behind = replace(WORKING, verdict="Inconclusive", has_unsettled_work=True)
+@pytest.mark.parametrize(
+    "behind",
+    [
+        replace(WORKING, verdict="Inconclusive", has_unsettled_work=True, audit_s=30),
+        replace(WORKING, audit_s=27),
+    ],
+)
+def test_slow_workers_get_fewer_users_before_their_audit_is_given_up(tmp_path, behind):
     calm = replace(WORKING, per_second=4)
     lab = Lab(tmp_path, lambda spec: behind if spec["load"].get("users", 20) > 1 else calm)
     given_up = []
-    results = lab.search(make_shop(), 60, chooses_users=True, reduce_load=given_up.append)
+    shop = replace(make_shop(), has_generated_load=True)
+    results = lab.search(shop, 60, chooses_users=True, reduce_load=given_up.append)
     assert [scenario["spec"]["load"].get("users") for scenario in lab.scenarios[:4]] == [None, 5, 1, 1]
     assert (given_up, results.exit_code) == ([], 0)
 
