@@ -161,13 +161,14 @@ class ServicePlanner:
         may_be_broker = callee.store is not None and callee.store.use != "database"
         # A broker without a volume is not meant to keep its messages.
         if is_worker and may_be_broker and callee.has_volume and callee.restarts_containers:
-            title = f"Kill {callee.name} while {caller.name} is cut off, and messages wait"
+            title = f"Kill {callee.name} while {caller.name} is paused, and messages wait"
             backlog = replace(aim, container=choose_container([callee]))
             yield replace(
                 self._build_on(callee, SHAPES["killWithBacklog"], backlog),
                 target=name,
                 title=title,
                 killed=(callee.name,),
+                restarts=caller.replicas * bool(list_liveness_probes(caller)),
                 start_s=_get_start_s(callee),
             )
         if caller.kind != "Pod":

@@ -200,6 +200,13 @@ def _build_kill_during_partition(aim: Aim) -> list[Step]:
     ]
 
 
+def _build_kill_with_backlog(aim: Aim) -> list[Step]:
+    """Returns a kill while the caller is paused. The heal of a cut could not be probed on a dead broker."""
+    (pause,) = _build_pause(Aim({**(aim.caller or {}), "mode": "all"}, SECOND_FAULT_DELAY_S + aim.duration_s))
+    (kill,) = _build_kill_and_restart(aim)
+    return [pause, kill._replace(at_s=SECOND_FAULT_DELAY_S)]
+
+
 def _build_kill_after_partition(aim: Aim) -> list[Step]:
     (kill,) = _build_kill_and_restart(aim)
     return [*_build_partition(aim), kill._replace(at_s=aim.duration_s + CATCH_UP_S, follows_first=True)]
@@ -352,8 +359,8 @@ _DECLARED: Final = (
     # A broker whose worker keeps up holds no messages, so a plain kill cannot lose any.
     Shape(
         "killWithBacklog",
-        "Kill the broker of {} while messages wait",
-        _build_kill_during_partition,
+        "Kill {} while its worker is paused, and messages wait",
+        _build_kill_with_backlog,
         scope="special",
         found=1,
     ),
