@@ -25,13 +25,15 @@ A heartbeat with a longer period may not have come in the quiet time before the 
 """
 
 
-def find_links(traces: Traces, probes_per_s: float = 0) -> tuple[Link, ...]:
+def find_links(traces: Traces, probes_per_s: float = 0, until_s: float = math.inf) -> tuple[Link, ...]:
     """Returns up to MAX_LINKS links: first those that carry work, and the busiest first within each kind.
 
-    `probes_per_s` is the rate of the load's connection probe.
+    `probes_per_s` is the rate of the load's connection probe. Messages after the wall time `until_s` are
+    no work: a fault cannot meet the calls that only an audit causes.
     """
     load = Streams(traces, (), probes_per_s).load
     end_s = traces.now_s if load is None else min(load.end_s + LAST_EFFECT_S, traces.now_s)
+    end_s = min(end_s, until_s)
     # The analysis looks at the time from the load's start to a fault. An empty one at the end covers it all.
     end = Span(end_s, end_s)
     streams = Streams(traces, [end], probes_per_s)

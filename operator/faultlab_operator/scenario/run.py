@@ -454,7 +454,7 @@ class OngoingRun:
             versions=self._collect_versions(scenario),
         )
         members = set[str]().union(*record.members.values())
-        links, links_unmeasured = self.traffic.to_links()
+        links, links_unmeasured = self.traffic.to_links(progress.started_at("FinalRead"))
         record = msgspec.structs.replace(
             record,
             substitutions=(*sorted(self.programs.substitutions), *describe_left_out(self.left_out)),

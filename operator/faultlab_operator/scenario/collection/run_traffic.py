@@ -1,6 +1,8 @@
 """Measures the traffic of a run's pods, from before the load starts until after it has ended."""
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
 from typing import Any, Final
 
 from faultlab.contract.load import SERVICE_PROTOCOLS
@@ -114,7 +116,7 @@ class RunTraffic:
             analysis.analyze_fault(fault, entries.get(fault.name)) for fault in faults if fault.onset
         )
 
-    def to_links(self) -> tuple[tuple[Link, ...] | None, str]:
+    def to_links(self, final_read_at: datetime | None = None) -> tuple[tuple[Link, ...] | None, str]:
         """Returns `RunRecord.links` and `RunRecord.links_unmeasured`."""
         if not self._records_links:
             return None, ""
@@ -127,7 +129,8 @@ class RunTraffic:
         if unmeasured := members - measured:
             name = min(unmeasured)
             problem = f"{name} was not measured: {traces.problems.get(name, 'no agent gave readings for it')}"
-        return (find_links(traces, self._probes_per_s) if members & measured else None), problem
+        until_s = final_read_at.timestamp() if final_read_at else math.inf
+        return (find_links(traces, self._probes_per_s, until_s) if members & measured else None), problem
 
     @property
     def _records_links(self) -> bool:
