@@ -49,8 +49,6 @@ def test_nonsense_is_refused_with_the_variables_name_and_what_to_write(name: str
 def test_the_operator_ends_with_one_line_about_a_setting_that_it_cannot_use(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    # Other tests of this process get `kubernetes` as its users do.
-    monkeypatch.setattr("faultlab_operator.startup.defer_unused_libraries", lambda: None)
     monkeypatch.setenv("FAULTLAB_KEEP_RUNS", "many")
     assert main([]) == 2
     output = capsys.readouterr().err

@@ -51,7 +51,7 @@ def read_files(folder):
 def test_a_second_call_finishes_the_rest_with_its_own_permissions(find, tmp_path):
     first, _ = find("--budget", "2m", "--allow-data-loss")
     reproducer = (tmp_path / "nightly/found-1.yaml").read_text()
-    second, result = find("--budget", "5m")
+    second, result = find("--budget", "6m")
     stored = json.loads((tmp_path / "nightly/find.json").read_text())
     assert (result.exit_code, len(stored["findings"])) == (1, 1), result.output
     assert (tmp_path / "nightly/found-1.yaml").read_text() == reproducer

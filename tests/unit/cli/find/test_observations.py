@@ -95,7 +95,7 @@ def test_the_share_of_the_cpu_leaves_out_other_programs(tmp_path):
 
 def test_only_clear_growth_is_suspected_of_being_a_leak(tmp_path):
     verdict = judge_usage(tmp_path, [container(step(20)), container(step(5), pod="db-0")])
-    assert observe(verdict, tmp_path, 30).growths == [Growth("web", Resource.FILE_DESCRIPTORS, 20)]
+    assert observe(verdict, tmp_path, 30).growths == [Growth("web", Resource.FILE_DESCRIPTORS, 20, 30)]
 
 
 @pytest.mark.parametrize(
