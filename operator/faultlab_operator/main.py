@@ -106,7 +106,7 @@ def _log_to_stderr(debug: bool) -> None:
 
 def _print_page_link(settings: Settings) -> None:
     """Prints the URL of the web UI, including the token that enables its actions."""
-    # Not at the top, because these import kopf, which `create_operator` does with the collector paused.
+    # Not at the top, because the operator imports kopf faster in `create_operator`.
     from faultlab_operator.http.web_ui.link import build_page_link
     from faultlab_operator.kube.connection import find_connection
 

@@ -186,3 +186,8 @@ def test_no_disk_is_wiped_that_a_stopped_members_configuration_needs() -> None:
 @pytest.mark.slow
 def test_clients_do_not_spend_the_recovery_on_transactions_that_the_version_gate_refuses() -> None:
     assert simulate(870001442).violation is None
+
+
+@pytest.mark.slow
+def test_a_member_that_slept_through_a_commit_may_follow_an_earlier_leader_at_first() -> None:
+    assert simulate(900012633).violation is None

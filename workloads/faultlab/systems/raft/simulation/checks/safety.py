@@ -301,11 +301,18 @@ class SafetyChecker:
             )
 
     def _check_overwritten(self, member: str, entries: list[Entry], log: ShadowLog) -> None:
-        """Reports a violation if `entries` overwrite or truncate a committed entry in the member's log."""
+        """Reports a violation if `entries` overwrite or truncate a committed entry in the member's log.
+
+        A member that has never seen the term of the commit was not part of its majority. Raft lets a delayed
+        message of an earlier leader overwrite that member's copy, which the current leader then restores.
+        """
         new_terms = {entry.index: entry.term for entry in entries}
+        latest_term = max(self._members[member].state.term, entries[-1].term)
         for index in range(entries[0].index, log.last + 1):
             committed = self._committed.get(index)
-            if committed is not None and log.term(index) == committed.term != new_terms.get(index):
+            if committed is None or latest_term < committed.by_term:
+                continue
+            if log.term(index) == committed.term != new_terms.get(index):
                 self._report(
                     member,
                     f"no committed entry is lost: {member} gives up entry {index} of term {committed.term}",
