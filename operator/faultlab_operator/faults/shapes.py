@@ -202,7 +202,8 @@ def _build_kill_during_partition(aim: Aim) -> list[Step]:
 
 def _build_kill_with_backlog(aim: Aim) -> list[Step]:
     """Returns a kill while the caller is paused. The heal of a cut could not be probed on a dead broker."""
-    (pause,) = _build_pause(Aim({**(aim.caller or {}), "mode": "all"}, SECOND_FAULT_DELAY_S + aim.duration_s))
+    workers = {**(aim.caller or aim.target), "mode": "all"}
+    (pause,) = _build_pause(Aim(workers, SECOND_FAULT_DELAY_S + aim.duration_s))
     (kill,) = _build_kill_and_restart(aim)
     return [pause, kill._replace(at_s=SECOND_FAULT_DELAY_S)]
 
