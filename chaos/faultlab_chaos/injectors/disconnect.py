@@ -58,6 +58,9 @@ def disconnect(descriptor: Descriptor) -> bool:
             # Linux 6.4, 6.5 and some stable kernels of 2023 refuse while a thread is blocked on the socket.
             if error.errno != errno.EBUSY:
                 raise
+        # Without this, a read after the first error would fail with ENOTCONN. No real reset causes that, so
+        # libpq keeps using the connection. The call takes effect although it fails with ENOTCONN itself.
+        with suppress(OSError):
             linux_calls.shutdown(copy)
     return True
 

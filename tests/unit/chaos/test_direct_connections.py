@@ -97,6 +97,17 @@ def test_a_connection_is_reset_at_both_ends_once_the_server_has_accepted_it(olde
                 end.recv(1)
 
 
+def test_after_its_error_a_reset_socket_reads_the_end_of_the_stream_as_after_a_real_reset(
+    older: Older,
+) -> None:
+    with older.server.accept()[0] as accepted:
+        older.connections.update(direct.GRACE_S, end=True)
+        for end in (older.caller, accepted):
+            with pytest.raises(ConnectionResetError):
+                end.send(b"x")
+            assert end.recv(1) == b""
+
+
 def test_a_kernel_that_refuses_to_disconnect_a_socket_in_use_closes_it(
     monkeypatch: pytest.MonkeyPatch, older: Older
 ) -> None:
