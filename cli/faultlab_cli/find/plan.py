@@ -55,6 +55,7 @@ def describe_plan(
             if experiment.target == experiment.component:
                 shapes.setdefault(experiment.target, []).append(experiment.shape.name)
         yield from (f"    {workload}: {', '.join(names)}" for workload, names in shapes.items())
+        yield "    A worker may be paused before its kill, so that the kill meets a job."
         yield "    A workload gets longOutage, vanish and replace only if another workload calls it."
         if not subject.missing_consent_to_replace:
             yield "    replace deletes a pod, and so ignores disruption budgets. So do vanish and coldStart."
@@ -181,6 +182,26 @@ def describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str
             yield f"The load causes no work in {', '.join(idle)}, so no fault was aimed there."
             if operations := join_names(subject.left_out_operations, limit=8):
                 yield f"These left-out operations might reach {join_names(idle)}: {operations}."
+
+
+def explain_unreached_stores(subject: Subject, control: Observation) -> str | None:
+    """Returns why a search is pointless, if a copy's generated load reaches none of its stores; else None.
+
+    An audit shows that the service keeps data by itself, and a link that it has another dependency to lose.
+    """
+    idle = list_idle_workloads(subject, control)
+    stores = [member.name for member in subject.members if member.store and member.name in idle]
+    if (
+        control.traffic
+        or control.has_audit
+        or not (stores and subject.is_copy and subject.has_generated_load)
+    ):
+        return None
+    return (
+        f"the load reaches no store of the Compose file: {join_names(stores)} got no work. Either the "
+        "operations that need a store were left out, for the reasons above, or the service is set up to use "
+        "another store, such as SQLite. To search anyway, pass the generated load with --locustfile"
+    )
 
 
 def list_idle_workloads(subject: Subject, control: Observation) -> list[str]:

@@ -20,7 +20,12 @@ from faultlab_cli.find.experiments import (
 )
 from faultlab_cli.find.findings import Findings
 from faultlab_cli.find.observations import Observation
-from faultlab_cli.find.plan import describe_blind_spots, describe_size, list_idle_workloads
+from faultlab_cli.find.plan import (
+    describe_blind_spots,
+    describe_size,
+    explain_unreached_stores,
+    list_idle_workloads,
+)
 from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.repairs import Repairs
 from faultlab_cli.find.results import WRITTEN, Link, Results
@@ -91,6 +96,10 @@ class Search:
         """Runs the subject without faults, and returns that run. Raises Stopped unless it passes."""
         trial = self._builder.build_control("Watch the system without faults", self._session.draw_seed())
         control = self._run_control(trial)
+        if control.verdict == "Pass" and (reason := explain_unreached_stores(self._subject, control)):
+            self._check_services()  # A service that keeps exiting would be the true cause.
+            self._results.notes += describe_blind_spots(self._subject, control)
+            raise Stopped(reason)
         trial = replace(trial, users=self._builder.users)
         if self._chooses_users and not control.violations and (users := self._builder.choose_users(control)):
             purpose = f"Watch it with {users} users, for about {WANTED_REQUESTS_PER_S} requests a second"

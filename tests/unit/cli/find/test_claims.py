@@ -207,3 +207,28 @@ def test_a_workload_that_is_called_through_a_gateway_is_tested(tmp_path):
     notes = Lab(tmp_path, lambda _: control).search(subject, 15).notes
     assert_mentions(find_mention(notes, "bank"), "unknown caller", absent="web")
     assert not any("no work" in note for note in notes)
+
+
+def test_a_generated_load_that_reaches_no_store_of_a_copy_stops_the_search_before_any_fault(tmp_path):
+    copy = replace(make_shop(), is_copy=True, has_generated_load=True, left_out_operations=["POST /orders"])
+    lab = Lab(tmp_path, lambda _: replace(PASS, traffic=[], per_second=4))
+    results = lab.search(copy, chooses_users=True)
+    assert (lab.labels, results.exit_code) == (["control"], 2)
+    assert_mentions(results.stopped, "no store", "database", "cache", "--locustfile", absent="bank")
+    assert find_mention(results.notes, "POST /orders")
+
+
+@pytest.mark.parametrize(
+    ("subject_fields", "observed"),
+    [
+        ({"is_copy": False}, {}),
+        ({"has_generated_load": False}, {}),
+        ({}, {"has_audit": True}),
+        ({}, {"traffic": [Traffic("web", "bank", 8080, 100)]}),
+        ({}, {"traffic": None}),
+    ],
+)
+def test_idle_stores_stop_no_search_that_has_something_else_to_test(tmp_path, subject_fields, observed):
+    subject = replace(make_shop(), **{"is_copy": True, "has_generated_load": True} | subject_fields)
+    results = Lab(tmp_path, lambda _: replace(PASS, **{"traffic": []} | observed)).search(subject, 60)
+    assert (results.stopped, results.exit_code) == ("", 0)
