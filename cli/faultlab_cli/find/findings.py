@@ -162,7 +162,9 @@ class Findings:
         for known in self._known:  # The list may grow meanwhile.
             if source := known.source:
                 try:
-                    self._shrink(known)
+                    # Without the backlog that its shape builds up, a fault loses a job only by chance.
+                    if not (known.violation.is_unsettled and known.experiment.shape.scope):
+                        self._shrink(known)
                     self._repeat(known)
                 finally:
                     known.source = None

@@ -104,6 +104,10 @@ class ServicePlanner:
         may_be_called = self._inventory.is_served(workload) and workload is not self._subject.front
         return workload.name in self._called or (may_be_called and not self._is_measured)
 
+    def _is_worker(self, workload: Workload) -> bool:
+        """Returns whether the workload has to fetch its work, as nothing calls it."""
+        return workload is not self._subject.front and workload.name not in self._called
+
     def _find_dependents(self, workload: Workload) -> list[Workload]:
         """Returns the workloads that call this one, directly or through others."""
         names = [workload.name]
@@ -157,10 +161,9 @@ class ServicePlanner:
                     bounds=shape.bounds,
                     dependents=self._find_dependents(caller),
                 )
-        is_worker = caller is not self._subject.front and caller.name not in self._called
         may_be_broker = callee.store is not None and callee.store.use != "database"
         # A broker without a volume is not meant to keep its messages.
-        if is_worker and may_be_broker and callee.has_volume and callee.restarts_containers:
+        if self._is_worker(caller) and may_be_broker and callee.has_volume and callee.restarts_containers:
             title = f"Kill {callee.name} while {caller.name} is paused, and messages wait"
             backlog = replace(aim, container=choose_container([callee]))
             yield replace(
@@ -217,8 +220,11 @@ class ServicePlanner:
         aim, phrase = self._aim_at_one_pod(workload, self._fault_s)
         is_front = workload is self._subject.front
         start_s = _get_start_s(workload)
+        may_restart = bool(list_liveness_probes(workload))
         if workload.restarts_containers:
             kill = self._build_on(workload, SHAPES["kill"], aim, phrase)
+            if self._has_audit and self._is_worker(workload) and not may_restart:
+                kill = self._build_on(workload, SHAPES["killWhileBusy"], aim, phrase)
             if is_front and workload.replicas > 1:
                 # The errors of the first moment would be a larger share of a shorter fault.
                 bound = {"check": "errorRate", "during": "fault", "atMost": OUTAGE}
@@ -230,7 +236,6 @@ class ServicePlanner:
                 kill_child = self._build_on(workload, SHAPES["killChild"], aim, phrase)
                 yield replace(kill_child, restarts=1, start_s=start_s)
         pause = self._build_on(workload, SHAPES["pause"], aim, phrase)
-        may_restart = bool(list_liveness_probes(workload))
         yield replace(pause, restarts=int(may_restart), start_s=workload.ready_after_s or 0)
         for shape in SERVICE_SHAPES:
             if shape.scope == "pod":  # The pod goes on serving, so no caller loses it.

@@ -27,6 +27,8 @@ SECOND_FAULT_DELAY_S: Final = 3
 """How long a partition lasts before its member is killed."""
 CATCH_UP_S: Final = 6
 """The time between the heal of a partition and the kill of its member."""
+RESUME_S: Final = 1
+"""The time between the end of a worker's pause and its kill."""
 SLOW_DELAY: Final = "750ms"
 """The delay of a slow dependency in each direction. A round trip still fits into the usual timeout."""
 RETRY_AFTER_S: Final = 3
@@ -208,6 +210,12 @@ def _build_kill_with_backlog(aim: Aim) -> list[Step]:
     return [pause, kill._replace(at_s=SECOND_FAULT_DELAY_S)]
 
 
+def _build_kill_while_busy(aim: Aim) -> list[Step]:
+    """Returns a pause, and a kill while the target works off the jobs that have piled up meanwhile."""
+    (kill,) = _build_kill(aim)
+    return [*_build_pause(aim), kill._replace(at_s=aim.duration_s + RESUME_S, follows_first=True)]
+
+
 def _build_kill_after_partition(aim: Aim) -> list[Step]:
     (kill,) = _build_kill_and_restart(aim)
     return [*_build_partition(aim), kill._replace(at_s=aim.duration_s + CATCH_UP_S, follows_first=True)]
@@ -329,6 +337,8 @@ _DECLARED: Final = (
             "Add a readiness probe, and keep no state that only one pod has.",
         ),
     ),
+    # A worker that keeps up is often idle, so a plain kill would meet a job only by chance.
+    Shape("killWhileBusy", "Kill {} while it is busy", _build_kill_while_busy, scope="special", kills=True),
     Shape(
         "hang",
         "Let the calls of {} hang",

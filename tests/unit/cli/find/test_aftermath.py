@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from faultlab_cli.find.examiner import MIN_REDELIVERY_S
-from faultlab_cli.find.observations import Traffic
+from faultlab_cli.find.observations import Traffic, Violation
 from faultlab_cli.find.planner import list_experiments
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import LinkRate
@@ -133,3 +133,20 @@ def test_a_workers_broker_is_killed_with_a_backlog_if_it_has_a_volume_and_may_be
         kills = [experiment for experiment in planned if experiment.shape.name == "killWithBacklog"]
         assert [experiment.target for experiment in kills] == targets
         assert all(bool(experiment.refusal) != allows_data_loss for experiment in kills)
+
+
+def test_a_worker_is_killed_while_busy_and_the_reproducer_keeps_the_pause_that_makes_it_busy(tmp_path):
+    audited = replace(WORKING, has_audit=True)
+    lost = replace(fail(), violations=[Violation("audit", None, "pending", True, is_unsettled=True)])
+    lab = Lab(
+        tmp_path, lambda spec: lost if has_fault(spec, '"kill"') and "bank" in spec["title"] else audited
+    )
+    results = lab.search(make_shop(is_created_per_run=True), 1000)
+    kills = {
+        result.target: result.shape for result in results.singles if result.shape in ("kill", "killWhileBusy")
+    }
+    assert kills == {"web": "kill", "cache": "kill", "database": "kill", "bank": "killWhileBusy"}
+    pause, kill = lab.read_reproducer()["timeline"]
+    assert (pause["fault"]["spec"]["action"], kill["fault"]["spec"]["action"]) == ("pause", "kill")
+    resumed_s = Duration(pause["at"]).seconds + Duration(pause["fault"]["spec"]["duration"]).seconds
+    assert Duration(kill["at"]).seconds > resumed_s
