@@ -100,16 +100,16 @@ class Search:
             self._check_services()  # A service that keeps exiting would be the true cause.
             self._results.notes += describe_blind_spots(self._subject, control)
             raise Stopped(reason)
-        trial = replace(trial, users=self._builder.users)
         if self._chooses_users and not control.violations and (users := self._builder.choose_users(control)):
             purpose = f"Watch it with {users} users, for about {WANTED_REQUESTS_PER_S} requests a second"
+            self._builder.users = users
             adjusted = self._run_control(replace(trial, users=users), purpose)
             if adjusted.verdict == "Pass" or adjusted.proofs:
                 control = adjusted
-                trial = replace(trial, users=users)
-                self._builder.users = users
             else:
+                self._builder.users = None
                 self._repairs.doubt_health()
+        trial = replace(trial, users=self._builder.users)
         if control.verdict == "Inconclusive" and doubts.NOT_STARTED.name not in control.doubts:
             control = self._run_control(trial)
         self._session.control = control

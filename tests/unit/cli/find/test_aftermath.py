@@ -123,6 +123,14 @@ def test_slow_workers_get_fewer_users_before_their_audit_is_given_up(tmp_path, b
     assert (given_up, results.exit_code) == ([], 0)
 
 
+def test_added_users_are_taken_back_if_the_workers_then_fall_behind(tmp_path):
+    calm = replace(WORKING, per_second=10)
+    behind = replace(WORKING, audit_s=27)
+    lab = Lab(tmp_path, lambda spec: behind if spec["load"].get("users", 20) > 20 else calm)
+    lab.search(replace(make_shop(), has_generated_load=True), 60, chooses_users=True)
+    assert [scenario["spec"]["load"].get("users") for scenario in lab.scenarios[:4]] == [None, 40, 10, 10]
+
+
 @pytest.mark.parametrize(("has_volume", "targets"), [(True, ["bank → cache"]), (False, [])])
 def test_a_workers_broker_is_killed_with_a_backlog_if_it_has_a_volume_and_may_be_killed(has_volume, targets):
     shop = make_shop()
