@@ -1,8 +1,10 @@
 """The Celery worker, which turns Markdown into HTML."""
 
+import logging
 import os
 import socket
 
+import psycopg
 from celery import Celery
 from db import query
 from markdown_it import MarkdownIt
@@ -24,9 +26,13 @@ celery.conf.update(
 
 @celery.task(name="render")
 def render(article_id):
-    for article in query("SELECT markdown FROM articles WHERE id = %s AND status = 'queued'", article_id):
-        html = MarkdownIt("js-default").render(article["markdown"])
-        query("UPDATE articles SET html = %s, status = 'done' WHERE id = %s", html, article_id)
+    try:
+        for article in query("SELECT markdown FROM articles WHERE id = %s AND status = 'queued'", article_id):
+            html = MarkdownIt("js-default").render(article["markdown"])
+            query("UPDATE articles SET html = %s, status = 'done' WHERE id = %s", html, article_id)
+    except psycopg.OperationalError as error:
+        # The worker leaks memory for each exception that leaves a task. The API dispatches the article again.
+        logging.error("database error: %s", error)
 
 
 if __name__ == "__main__":
