@@ -33,7 +33,7 @@ class ExperimentResult(msgspec.Struct, rename="camel"):
     doubts: list[str] = []
     """The names of the doubts of an Inconclusive run."""
     open_checks: list[str] = []
-    """The checks that `find` added, and that got too few requests in a run whose other checks held."""
+    """The checks that `find` added, and that stayed undecided in a run whose other checks held."""
     finding: int | None = None
     """The number of the finding that it failed with."""
     run: str | None = None

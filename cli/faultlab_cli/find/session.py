@@ -74,9 +74,13 @@ class Run(NamedTuple):
 
     @property
     def has_passed(self) -> bool:
-        """Whether all checks held, apart from those that `find` added and that got too few requests."""
+        """Whether all checks held, apart from those that `find` added and that the run could not decide."""
         open_checks = self.observation.open_checks
-        if open_checks and all(self.trial.may_stay_open(check.check, check.part) for check in open_checks):
+        if open_checks and all(
+            # A job that is scheduled while the clock is ahead is rightly not due once the clock is back.
+            (check.unsettled and self.trial.moves_clock) or self.trial.may_stay_open(check.check, check.part)
+            for check in open_checks
+        ):
             return True
         return self.observation.verdict == "Pass"
 

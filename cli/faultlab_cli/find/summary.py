@@ -134,7 +134,7 @@ def describe_gaps(results: Results) -> Iterator[str]:
             yield f"? {experiment.title}: {shortened} ({RUNS_FOLDER}/{experiment.run})"
         if experiment.open_checks:
             yield (
-                f"✔? {experiment.title}: the other checks held, but too few requests were sent for "
+                f"✔? {experiment.title}: the other checks held, but the run could not decide "
                 f"{join_names(experiment.open_checks)} ({RUNS_FOLDER}/{experiment.run})"
             )
         if experiment.suspicion:

@@ -108,6 +108,11 @@ class Trial:
     audit_timeout_s: int = 0
     """How long the audits may wait for unfinished work, if `find` has chosen that."""
 
+    @property
+    def moves_clock(self) -> bool:
+        """Whether one of the faults changes a clock."""
+        return _has_clock_fault(self.timeline)
+
     def is_own(self, violation: Violation) -> bool:
         """Returns whether the violation is of an expectation that the user wrote."""
         return (violation.check, violation.part) in self.own_bounds
@@ -216,6 +221,10 @@ def _get_part(entry: Document) -> str | None:
     return entry.get("endpoint") or entry.get("of")
 
 
+def _has_clock_fault(timeline: Sequence[Entry]) -> bool:
+    return any(entry["fault"]["kind"] == "ClockFault" for entry in timeline)
+
+
 def _has_needed_fault(entry: Document, timeline: Sequence[Entry]) -> bool:
     """Returns False if the expectation's check needs a kind of fault that the timeline lacks."""
     if entry["check"] not in FAULT_CHECKS:
@@ -321,7 +330,7 @@ class TrialBuilder:
             defaults.append({"check": NO_WRONG_RESPONSES.name})
         if self._is_service:
             # A token rightly expires when a clock jumps, and a skew has a stricter bound of its own.
-            if not any(entry["fault"]["kind"] == "ClockFault" for entry in experiment.timeline):
+            if not _has_clock_fault(experiment.timeline):
                 defaults.append({"check": NO_FALSE_REJECTIONS.name})
             defaults.append(self._expect_work(experiment))
             if not (self.control and self.control.withheld_logs):

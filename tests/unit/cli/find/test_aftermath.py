@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from faultlab.contract.run import CheckRecord
 from faultlab_cli.find.examiner import MIN_REDELIVERY_S
 from faultlab_cli.find.observations import Traffic, Violation
 from faultlab_cli.find.planner import list_experiments
@@ -99,6 +100,23 @@ def test_a_job_that_was_overtaken_gets_minutes_for_its_redelivery(tmp_path, rede
     assert not any(result.suspicion for result in results.experiments)
     if findings:
         assert lab.read_reproducer()["auditTimeout"] == "300s"
+
+
+@pytest.mark.parametrize(("fault", "is_suspected"), [('"1h"', False), ('"pause"', True)])
+def test_jobs_that_a_clock_jump_has_put_off_are_not_suspected_of_being_lost(tmp_path, fault, is_suspected):
+    audit = CheckRecord("audit", "unknown", 0, 0, check="audit", unsettled=True)
+    unfinished = replace(
+        WORKING,
+        verdict="Inconclusive",
+        has_unsettled_work=True,
+        undecided_checks=["audit"],
+        open_checks=[audit],
+    )
+    lab = Lab(tmp_path, lambda spec: unfinished if has_fault(spec, fault) else WORKING)
+    results = lab.search(make_shop(is_created_per_run=True), 1500)
+    assert any(has_fault(scenario["spec"], fault) for scenario in lab.scenarios)
+    assert any(result.suspicion for result in results.experiments) == is_suspected
+    assert any(result.open_checks for result in results.experiments) != is_suspected
 
 
 def test_a_generated_load_counts_a_job_as_lost_after_the_shortest_wait_of_a_search():

@@ -67,7 +67,7 @@ def test_a_starved_check_leaves_a_run_inconclusive_only_if_the_user_wrote_it(tmp
     text = lab.console.export_text()
     assert (["loseResponse", "✔?"] in [line.split()[:2] for line in text.splitlines()]) != is_own
     if not is_own:
-        assert_mentions(text, f"too few requests were sent for errorRate of {HEALTH}")
+        assert_mentions(text, f"could not decide errorRate of {HEALTH}")
         assert_mentions(text.splitlines()[-1], "stayed open")
 
 
