@@ -2,6 +2,7 @@
 
 import logging
 import os
+import socket
 import time
 from contextlib import asynccontextmanager
 from typing import Annotated
@@ -13,7 +14,13 @@ from pydantic import BaseModel, Field
 
 FIXED = os.environ.get("FIXED") == "1"
 store = redis.Redis.from_url(
-    os.environ["REDIS_URL"], decode_responses=True, socket_timeout=2, health_check_interval=5
+    os.environ["REDIS_URL"],
+    decode_responses=True,
+    socket_timeout=2,
+    health_check_interval=5,
+    # A subscriber does not wait for the answer to its health check, so only this ends a half-open connection.
+    socket_keepalive=True,
+    socket_keepalive_options={socket.TCP_USER_TIMEOUT: 5000},
 )
 Name = Annotated[str, Path(min_length=1, max_length=100)]
 
