@@ -335,6 +335,9 @@ class TrialBuilder:
             defaults.append(self._expect_work(experiment))
             if not (self.control and self.control.withheld_logs):
                 defaults.append({"check": ERRORS_STOP.name})
+        cpu_share = self.control.cpu_share if self.control else 0
+        if experiment.shape.has_spike and SPIKE_FACTOR * cpu_share > MAX_CPU_SHARE:
+            independent_endpoints = ()  # The spike alone may use up the CPU, and so slow them down.
         check = "errorRate"
         limit = OUTAGE
         if experiment.shape.symptom == "slowness":

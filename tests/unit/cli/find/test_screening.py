@@ -140,6 +140,13 @@ def test_giving_up_and_not_retrying_at_the_start_are_two_findings_unless_a_mild_
     assert len(search('"all"', "reset")) == 1
 
 
+def test_a_spike_that_would_use_up_the_cpu_gets_no_bound_on_latency(tmp_path):
+    lab = Lab(tmp_path, lambda _: replace(PASS, unaffected_endpoints=["GET /"], cpu_share=0.3))
+    lab.search(make_shop(is_created_per_run=True), 1000)
+    assert get_bounds(get_spec(lab, "slow"), "latencyMs")
+    assert not get_bounds(get_spec(lab, "slowSpike"), "latencyMs")
+
+
 def test_an_endpoint_that_needs_no_dependency_must_stay_fast_also_under_a_spike(tmp_path):
     lab = Lab(tmp_path, lambda _: replace(PASS, unaffected_endpoints=["GET /"]))
     lab.search(make_shop(), 250)
