@@ -78,7 +78,8 @@ class Run(NamedTuple):
         open_checks = self.observation.open_checks
         if open_checks and all(
             # A job that is scheduled while the clock is ahead is rightly not due once the clock is back.
-            (check.unsettled and self.trial.moves_clock) or self.trial.may_stay_open(check.check, check.part)
+            (check.unsettled and self.trial.puts_off_jobs)
+            or self.trial.may_stay_open(check.check, check.part)
             for check in open_checks
         ):
             return True

@@ -17,7 +17,7 @@ from faultlab_cli.find.results import WRITTEN, Link
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, Entry, get_length_s, select_entries
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
-from faultlab_operator.faults.shapes import NO_ERRORS
+from faultlab_operator.faults.shapes import CLOCK_SKEW, NO_ERRORS
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
@@ -109,9 +109,9 @@ class Trial:
     """How long the audits may wait for unfinished work, if `find` has chosen that."""
 
     @property
-    def moves_clock(self) -> bool:
-        """Whether one of the faults changes a clock."""
-        return _has_clock_fault(self.timeline)
+    def puts_off_jobs(self) -> bool:
+        """Whether a clock jumps by more than a skew, whose few seconds an audit simply waits out."""
+        return any(entry["fault"]["spec"].get("jump", CLOCK_SKEW) != CLOCK_SKEW for entry in self.timeline)
 
     def is_own(self, violation: Violation) -> bool:
         """Returns whether the violation is of an expectation that the user wrote."""
@@ -221,10 +221,6 @@ def _get_part(entry: Document) -> str | None:
     return entry.get("endpoint") or entry.get("of")
 
 
-def _has_clock_fault(timeline: Sequence[Entry]) -> bool:
-    return any(entry["fault"]["kind"] == "ClockFault" for entry in timeline)
-
-
 def _has_needed_fault(entry: Document, timeline: Sequence[Entry]) -> bool:
     """Returns False if the expectation's check needs a kind of fault that the timeline lacks."""
     if entry["check"] not in FAULT_CHECKS:
@@ -330,7 +326,7 @@ class TrialBuilder:
             defaults.append({"check": NO_WRONG_RESPONSES.name})
         if self._is_service:
             # A token rightly expires when a clock jumps, and a skew has a stricter bound of its own.
-            if not _has_clock_fault(experiment.timeline):
+            if not any(entry["fault"]["kind"] == "ClockFault" for entry in experiment.timeline):
                 defaults.append({"check": NO_FALSE_REJECTIONS.name})
             defaults.append(self._expect_work(experiment))
             if not (self.control and self.control.withheld_logs):

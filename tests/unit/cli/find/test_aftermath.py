@@ -102,7 +102,9 @@ def test_a_job_that_was_overtaken_gets_minutes_for_its_redelivery(tmp_path, rede
         assert lab.read_reproducer()["auditTimeout"] == "300s"
 
 
-@pytest.mark.parametrize(("fault", "is_suspected"), [('"1h"', False), ('"pause"', True)])
+@pytest.mark.parametrize(
+    ("fault", "is_suspected"), [('"1h"', False), ('"jump": "3s"', True), ('"pause"', True)]
+)
 def test_jobs_that_a_clock_jump_has_put_off_are_not_suspected_of_being_lost(tmp_path, fault, is_suspected):
     audit = CheckRecord("audit", "unknown", 0, 0, check="audit", unsettled=True)
     unfinished = replace(
