@@ -70,7 +70,11 @@ class Examiner:
         """Runs an experiment and confirms its failure, unless it may not run or lacks the time."""
         result = self.results[experiment]
         full = self._build_trial(experiment)
-        trial = full if in_full else self._builder.shorten(full, experiment, self._session.control)
+        trial = self._builder.shorten(full, experiment, self._session.control)
+        is_long = trial.timeline == full.timeline and self._session.estimate_s(trial) > RECOVERY_S
+        # If the last fault did damage, a long one probably does too, and to run it twice would take minutes.
+        if in_full or (is_long and self._session.health == "damaged" and self._session.fits(full)):
+            trial = full
         if not self._session.fits(trial):
             return
         self._repairs.restore()

@@ -56,6 +56,17 @@ def test_a_workload_that_may_not_be_killed_gets_another_fault_before_any_rare_on
     assert {"bank", "cache"} <= {experiment.target for experiment in experiments[:first_rare]}
 
 
+@pytest.mark.parametrize("follows_a_repair", [True, False])
+def test_a_long_outage_skips_its_short_run_only_after_a_repair(tmp_path, follows_a_repair):
+    def behave(spec):
+        return STUCK if follows_a_repair and spec["title"].startswith("Start web while") else PASS
+
+    lab = Lab(tmp_path, behave)
+    lab.search(make_shop())
+    assert is_short(get_spec(lab, "longOutage")) != follows_a_repair
+    assert is_short(get_spec(lab, "rollout"))
+
+
 def test_a_suspect_is_shown_and_confirmed_in_full_before_the_next_fault(tmp_path):
     crash = fail("restarts", lead="web: terminating connection", exception="KeyError at load.py:7")
     lab = Lab(tmp_path, lambda spec: crash if resets_database(spec) else PASS)
