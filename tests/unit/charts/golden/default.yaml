@@ -7,9 +7,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-systems
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
     faultlab.dev/chaos: enabled
     pod-security.kubernetes.io/enforce: restricted
   annotations:
@@ -24,9 +24,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-agent
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 ---
 # Source: faultlab/templates/operator-rbac.yaml
 apiVersion: v1
@@ -37,9 +37,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 ---
 # Source: faultlab/templates/artifacts.yaml
 apiVersion: v1
@@ -50,9 +50,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
   annotations:
     # Runs outlive the lab: a later one finds them again.
     helm.sh/resource-policy: keep
@@ -70,9 +70,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 rules:
   # Which kinds there are (its own come and go with their CRDs), and where faults are allowed.
   - apiGroups: [apiextensions.k8s.io]
@@ -193,9 +193,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -215,9 +215,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-agent
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 rules:
   - apiGroups: [apps]
     resources: [daemonsets]
@@ -238,9 +238,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -266,9 +266,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-agent
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -287,9 +287,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -308,9 +308,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   type: ClusterIP
   selector:
@@ -335,9 +335,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-agent
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   selector:
     matchLabels:
@@ -352,9 +352,9 @@ spec:
       labels:
         app.kubernetes.io/name: faultlab-agent
         app.kubernetes.io/part-of: faultlab
-        app.kubernetes.io/version: "0.5.0"
+        app.kubernetes.io/version: "0.6.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: faultlab-0.5.0
+        helm.sh/chart: faultlab-0.6.0
     spec:
       serviceAccountName: faultlab-agent
       enableServiceLinks: false
@@ -366,7 +366,7 @@ spec:
       dnsPolicy: ClusterFirstWithHostNet
       containers:
         - name: agent
-          image: faultlab/faultlab:0.5.0
+          image: faultlab/faultlab:0.6.0
           imagePullPolicy: Never
           command: [faultlab-agent, --at-end, ask, --node, $(NODE_NAME)]
           env:
@@ -439,9 +439,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   replicas: 1
   # One at a time: the volume is one pod's, and so is the leader's lock.
@@ -456,9 +456,9 @@ spec:
       labels:
         app.kubernetes.io/name: faultlab-operator
         app.kubernetes.io/part-of: faultlab
-        app.kubernetes.io/version: "0.5.0"
+        app.kubernetes.io/version: "0.6.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: faultlab-0.5.0
+        helm.sh/chart: faultlab-0.6.0
     spec:
       serviceAccountName: faultlab-operator
       enableServiceLinks: false
@@ -473,7 +473,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: faultlab/faultlab:0.5.0
+          image: faultlab/faultlab:0.6.0
           imagePullPolicy: Never
           command: [faultlab-operator]
           env:
@@ -493,7 +493,7 @@ spec:
             - name: FAULTLAB_WORLD
               value: kubernetes
             - name: FAULTLAB_IMAGE
-              value: faultlab/faultlab:0.5.0
+              value: faultlab/faultlab:0.6.0
             - name: FAULTLAB_IMAGE_PULL_POLICY
               value: Never
             - name: FAULTLAB_NAMESPACES
@@ -569,9 +569,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -831,9 +831,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1078,9 +1078,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1127,9 +1127,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   policyName: faultlab-cross-namespace
   validationActions: [Deny]
@@ -1142,9 +1142,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   policyName: faultlab-pod-faults
   validationActions: [Deny]
@@ -1157,9 +1157,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
 spec:
   policyName: faultlab-only-restarts
   validationActions: [Deny]
@@ -1173,9 +1173,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-test
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1190,9 +1190,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-test
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1215,9 +1215,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-test
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1240,9 +1240,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-test
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.5.0
+    helm.sh/chart: faultlab-0.6.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1259,7 +1259,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: faultlab/faultlab:0.5.0
+      image: faultlab/faultlab:0.6.0
       imagePullPolicy: Never
       command:
         - python3
