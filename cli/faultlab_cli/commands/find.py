@@ -112,7 +112,11 @@ def find(
     ] = None,
     allow_writes: Annotated[
         bool,
-        typer.Option("--allow-writes", help="Let the generated load create objects, and audit them."),
+        typer.Option(
+            "--allow-writes",
+            help="Let the generated load sign up, and create, update and audit objects. In a Compose copy it "
+            "also submits forms, and in the embedded world it sends that copy's other POSTs.",
+        ),
     ] = False,
     paths: Annotated[
         list[str] | None,
@@ -162,8 +166,8 @@ def find(
 
     It watches one run without faults, screens each fault in a short run, and then tries pairs. A failure is
     confirmed by a full run, and shrunk to the faults that it needs. It exits with 1 if it found something.
-    Otherwise it exits with 2 if it was aborted, left a suspected failure undecided, or most faults were
-    Inconclusive, and else with 0.
+    Otherwise it exits with 130 after Ctrl-C, with 2 if it could not decide, and else with 0.
+    `faultlab docs find` lists the cases.
     """
     from faultlab_cli.alternatives.variants import build_request
     from faultlab_cli.find.command import FindCommand
