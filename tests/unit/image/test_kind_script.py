@@ -329,6 +329,7 @@ def test_a_release_held_by_a_dead_helm_is_reported_with_the_way_out(bench: Bench
     assert "delete secret -l 'owner=helm,name=faultlab,status in (pending-install" in output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "states",
     [
@@ -484,6 +485,7 @@ def test_with_a_large_mtu_the_cluster_has_its_own_network_until_it_is_deleted(
     assert bench.networks() == mtus
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mtus", "chosen", "joined"),
     [

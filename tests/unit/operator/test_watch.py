@@ -148,6 +148,7 @@ async def test_what_is_deleted_during_a_list_does_not_return() -> None:
     assert not cache.keys("RaftCluster")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("virtual_time")
 async def test_what_was_deleted_before_the_watches_began_is_noticed_within_seconds(tmp_path: Path) -> None:
     operator = Operator(Settings(data_dir=tmp_path))

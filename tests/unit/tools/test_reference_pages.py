@@ -153,6 +153,7 @@ def test_every_option_leads_to_its_own_description(tool: Any, manual: dict[str, 
                     assert commands.text(commands.help_of(command, parameter)) in found, anchor
 
 
+@pytest.mark.slow
 def test_no_field_of_a_spec_and_no_option_is_described_twice(tool: Any, pages: dict[str, str]) -> None:
     rows = re.findall(r'^\| <a id="(?:spec|faultlab)-.*', "\n".join(pages.values()), re.MULTILINE)
     counts = Counter(EXPLICIT_ANCHOR.sub("", row) for row in rows)

@@ -75,6 +75,7 @@ def running(folder: Path, source: str, argument: str = "") -> Iterator[Program]:
             os.killpg(shell.pid, signal.SIGKILL)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "argument"),
     [(POOL, "fork"), (POOL, "spawn"), (POOL, "forkserver"), (PREFORK, "")],

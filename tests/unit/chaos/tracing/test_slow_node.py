@@ -110,6 +110,7 @@ def test_other_threads_and_later_calls_keep_their_own_timeout(program, workers):
     assert measure_wait_s() == pytest.approx(TIMEOUT_S)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clean_up", ["tidy", "undo"])
 def test_clocks_heal_without_a_tracer_and_their_patches_are_removed_later(node, manager, workers, clean_up):
     programs = [node.start(f"demo-{number}") for number in range(2)]

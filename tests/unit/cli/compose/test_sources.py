@@ -143,6 +143,7 @@ TOO_LARGE = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", TOO_LARGE)
 def test_limits_apply_before_compose_runs(case: str) -> None:
     files, words = TOO_LARGE[case]

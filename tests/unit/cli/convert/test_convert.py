@@ -142,6 +142,7 @@ def test_with_a_system_the_selector_becomes_the_target(
     assert fault["metadata"]["namespace"] == namespace
 
 
+@pytest.mark.slow
 def test_a_link_stays_in_the_namespaces_of_both_ends(by_labels: Converter) -> None:
     source = "NetworkChaos action: partition, selector: {namespaces: [a, b]}, "
     source += f"target: {{mode: all, selector: {{{BY_DB}, namespaces: [b, c]}}}}"

@@ -84,6 +84,7 @@ def test_unfinished_work_beside_a_working_worker_is_blamed_on_a_lost_job(tmp_pat
     assert "job" in lab.search(make_shop(is_created_per_run=True), 100).findings[0].remedy
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("redelivery_s", "findings"), [(200, 0), (math.inf, 1)])
 def test_a_job_that_was_overtaken_gets_minutes_for_its_redelivery(tmp_path, redelivery_s, findings):
     def behave(spec):
@@ -102,6 +103,7 @@ def test_a_job_that_was_overtaken_gets_minutes_for_its_redelivery(tmp_path, rede
         assert lab.read_reproducer()["auditTimeout"] == "300s"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "is_suspected"), [('"1h"', False), ('"jump": "3s"', True), ('"pause"', True)]
 )
@@ -163,6 +165,7 @@ def test_a_workers_broker_is_killed_with_a_backlog_if_it_has_a_volume_and_may_be
         assert all(bool(experiment.refusal) != allows_data_loss for experiment in kills)
 
 
+@pytest.mark.slow
 def test_a_worker_is_killed_while_busy_and_the_reproducer_keeps_the_pause_that_makes_it_busy(tmp_path):
     audited = replace(WORKING, has_audit=True)
     lost = replace(fail(), violations=[Violation("audit", None, "pending", True, is_unsettled=True)])

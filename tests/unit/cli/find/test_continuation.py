@@ -63,6 +63,7 @@ def test_a_second_call_finishes_the_rest_with_its_own_permissions(find, tmp_path
     assert "found-1.yaml" in (tmp_path / "nightly/report.html").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["images", "load", "0.4.0"])
 def test_a_search_of_something_else_begins_anew_and_overwrites_nothing(find, tmp_path, change):
     first, _ = find("--budget", "40s")
@@ -91,6 +92,7 @@ def test_a_folder_without_a_readable_search_is_refused(find, tmp_path, name, con
     assert (lab.labels, read_files(tmp_path / "nightly")) == ([], {name: content})
 
 
+@pytest.mark.slow
 def test_only_the_files_that_are_sent_belong_to_the_load(find, tmp_path):
     file, options = tmp_path / "locustfile.py", ("--budget", "40s", "--locustfile", "locustfile.py")
     file.write_text((ROOT / "examples/shop/locustfile.py").read_text())
@@ -126,6 +128,7 @@ def test_earlier_findings_and_their_missing_files_are_named(find, tmp_path):
     assert_mentions(find("--budget", "40s")[1].output, "Finding 1 is from an earlier call", "is missing")
 
 
+@pytest.mark.slow
 def test_a_search_with_another_setup_is_not_continued(find, monkeypatch):
     execute = FindCommand.execute
 

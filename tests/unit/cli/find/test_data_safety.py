@@ -186,6 +186,7 @@ SEARCHED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", SEARCHED)
 def test_a_workload_gets_only_the_faults_that_its_data_is_known_to_survive(case):
     objects, data, permitted = SEARCHED[case]
@@ -316,6 +317,7 @@ def test_a_running_system_of_the_labs_own_is_killed_only_with_a_claim(volume, is
     )
 
 
+@pytest.mark.slow
 def test_no_pair_and_no_repair_restarts_a_workload_with_data(tmp_path):
     calls_back = replace(PASS, traffic=[*CONTROL.traffic, Traffic("it", "front", 8080, 1)])
     repairs = []
@@ -405,6 +407,7 @@ REPORTED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", REPORTED)
 def test_the_command_plans_no_loss_unless_the_workload_is_disposable(plan, case):
     objects, data, permitted = REPORTED[case]
@@ -479,6 +482,7 @@ def test_a_copy_is_not_restarted_once_it_has_files_that_only_docker_would_keep(o
     assert list_permitted(replace(subject, disposable=["it"])) == ALL
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("writer", "disposable", "check"),
     [("it", [], "restarts"), ("it", ["it"], "audit"), ("front", [], "audit")],

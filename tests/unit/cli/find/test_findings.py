@@ -98,6 +98,7 @@ def test_a_starved_repeat_says_nothing_about_the_check_that_the_reproducer_exist
     assert (finding.failed, finding.runs, "confirm-1" in lab.labels) == (2, 2, True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("reset", "exit_code"), [(PASS, 0), (INCONCLUSIVE, 2)])
 def test_the_last_line_names_an_inconclusive_link_and_an_idle_service(tmp_path, reset, exit_code):
     def behave(spec):

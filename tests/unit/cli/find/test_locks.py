@@ -60,6 +60,7 @@ def test_only_the_paused_holder_has_to_show_a_refused_write():
         assert (refused in experiment.bounds) == (experiment.shape.name == "pausedHolder")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lease_s", [2, 300])
 def test_experiments_are_valid_and_only_the_paused_holder_outlasts_its_lease(lease_s):
     subject = read_subject(LESSON, f"lease={lease_s}s")

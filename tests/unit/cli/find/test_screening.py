@@ -56,6 +56,7 @@ def test_a_workload_that_may_not_be_killed_gets_another_fault_before_any_rare_on
     assert {"bank", "cache"} <= {experiment.target for experiment in experiments[:first_rare]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("follows_a_repair", [True, False])
 def test_a_long_outage_skips_its_short_run_only_after_a_repair(tmp_path, follows_a_repair):
     def behave(spec):
@@ -106,6 +107,7 @@ def test_a_failure_that_no_full_run_repeats_is_neither_a_finding_nor_survived(tm
     assert (lab.labels.count("confirm"), results.findings, results.doubt) == (2, [], "suspicion")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "symptom", [fail("restarts"), fail("audit"), replace(INCONCLUSIVE, starts_failing=True)]
 )
@@ -139,6 +141,7 @@ def test_survived_faults_get_their_full_length_before_any_pair(tmp_path):
     assert finding.title == "Lose the responses of web → cache"
 
 
+@pytest.mark.slow
 def test_giving_up_and_not_retrying_at_the_start_are_two_findings_unless_a_mild_fault_explains_them(tmp_path):
     def search(*words):
         lab = Lab(
@@ -329,6 +332,7 @@ def test_a_fault_that_was_refused_needs_no_health_check(tmp_path):
     assert lab.labels[:4] == ["control", "reset", "reset", "kill"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("budget_s", range(200, 260, 10))
 def test_a_system_that_needed_a_restart_gets_no_fault_without_the_time_to_recover(tmp_path, budget_s):
     def needs_long_to_recover(spec):
@@ -349,6 +353,7 @@ def test_a_second_link_fails_fast_before_the_first_does_so_again():
     assert (first.target, second.shape.name, second.target) == ("web → bank", "reset", "web → cache")
 
 
+@pytest.mark.slow
 def test_lost_sessions_are_explained_as_such_and_cause_no_restart(tmp_path):
     logged_out, restarts = replace(STUCK, ends_logged_out=True), []
     lab = Lab(

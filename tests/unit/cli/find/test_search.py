@@ -50,6 +50,7 @@ def test_a_sound_store_gets_every_shape_once_before_any_twice_and_then_pairs(tmp
     assert (results.exit_code, results.findings) == (0, [])
 
 
+@pytest.mark.slow
 def test_the_seed_decides_the_pairs(tmp_path):
     def list_titles(seed):
         return [result.title for result in Lab(tmp_path).search(make_store(), 1500, seed).experiments]
@@ -187,6 +188,7 @@ def test_inconclusive_runs_are_tried_once_more_and_count_as_not_tested(tmp_path)
     assert lab.labels.count("powerFailure") == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("doubt", sorted(examiner._LASTING_DOUBTS))
 def test_a_fault_that_does_not_suit_the_system_is_not_tried_again(tmp_path, doubt):
     lab = Lab(tmp_path, lambda spec: replace(INCONCLUSIVE, doubts=[doubt]) if spec["timeline"] else PASS)
@@ -194,6 +196,7 @@ def test_a_fault_that_does_not_suit_the_system_is_not_tried_again(tmp_path, doub
     assert (doubt in DOUBTS, lab.labels.count("powerFailure")) == (True, 1)
 
 
+@pytest.mark.slow
 def test_faults_follow_the_measured_links_and_idle_workloads_are_named(tmp_path):
     lab = Lab(tmp_path)
     results = lab.search(make_shop(is_created_per_run=True))
@@ -251,6 +254,7 @@ def test_a_member_that_never_serves_again_becomes_a_failed_recovery(tmp_path):
     assert Lab(tmp_path, behave).search(make_store(), 300).findings[0].check == "recovered"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("repeated", "findings"), [(fail("noLeaks"), 1), (PASS, 0)], ids=["leak", "pool"])
 def test_growth_is_a_leak_only_if_it_goes_on_when_the_fault_is_repeated(tmp_path, repeated, findings):
     grown = replace(PASS, growths=[Growth("web", Resource.FILE_DESCRIPTORS, 40)])
@@ -309,6 +313,7 @@ def test_a_reproducer_lacks_the_other_default_bounds_that_its_run_broke(tmp_path
     ]
 
 
+@pytest.mark.slow
 def test_failures_of_one_link_are_one_finding_but_a_rollout_and_a_kill_are_two(tmp_path):
     def behave(spec):
         is_front = has_fault(spec, "web", '"kill"') or has_fault(spec, "web", '"restart"')
@@ -450,6 +455,7 @@ def test_the_pause_of_an_only_member_needs_few_operations_because_all_clients_wa
     assert lowered == ["pause"]
 
 
+@pytest.mark.slow
 def test_pods_are_replaced_only_with_the_namespaces_consent(tmp_path):
     lab = Lab(tmp_path)
     lab.search(make_shop(may_replace=False))

@@ -73,6 +73,7 @@ def load_on(api, fields=TITLE):
         yield Load(client, trial)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fields", [TITLE, QUANTITY, PRODUCT])
 def test_objects_whose_ids_were_used_again_are_lost(fields):
     api = Notes()
@@ -85,6 +86,7 @@ def test_objects_whose_ids_were_used_again_are_lost(fields):
         assert len(load.find_lost()) == 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("missing", [None, {}, {"error": "no such note"}])
 def test_objects_are_lost_if_their_read_succeeds_without_them(missing):
     api = Notes()
@@ -133,6 +135,7 @@ def test_a_file_that_does_not_say_how_to_recognize_an_object_decides_nothing():
             load.find_lost()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("read", [lambda _: (200, {"quantity": 0}), lambda key: (200, {"id": key})])
 def test_objects_that_cannot_be_told_apart_get_no_audit(read):
     api = Notes()
@@ -165,6 +168,7 @@ class Jobs(Notes):
         return super().read(key)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "last", "pending"),
     [
@@ -193,6 +197,7 @@ def test_the_trial_waits_for_work_that_takes_several_seconds():
     assert [call.pending for call in run_trial(api).calls if call.audit] == [{"status": "pending"}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "last", "work", "stuck"),
     [
@@ -224,6 +229,7 @@ def test_a_backlog_passes_once_it_has_drained_and_decides_nothing_until_then(mon
         assert load.find_unsettled() == []
 
 
+@pytest.mark.slow
 def test_work_that_was_overtaken_fails_only_after_the_time_for_a_redelivery(monkeypatch):
     monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
     api = Jobs()

@@ -10,6 +10,7 @@ from tests.support.sentences import assert_mentions
 from tests.unit.cli.openapi.notes import TEXT, Notes, run_trial, taking
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("header", "signs_up"),
     [("Accept-Language", True), ("X-CSRF-Token", True), ("Authorization", False), ("X-Api-Key", False)],

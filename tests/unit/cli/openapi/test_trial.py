@@ -117,6 +117,7 @@ def test_actions_are_never_called():
     assert {request.split("/")[1] for request in api.requests} == {"openapi.json", "notes"}
 
 
+@pytest.mark.slow
 def test_an_object_that_a_read_consumes_has_no_audit():
     api = Notes()
     api.read = lambda key: (200, api.notes.pop(key)) if key in api.notes else (404, {})

@@ -56,6 +56,7 @@ async def test_a_suspended_job_has_no_pods_and_its_deadline_waits(cluster: Any) 
     await cluster.until(lambda: conditions(cluster).get("Failed") == ("True", "DeadlineExceeded"))
 
 
+@pytest.mark.slow
 async def test_pods_that_a_suspension_takes_away_have_not_failed(cluster: Any) -> None:
     run(cluster, backoffLimit=0)
     await cluster.until(cluster.pods)
@@ -135,6 +136,7 @@ async def test_every_deleted_pod_counts_against_the_limit(cluster: Any) -> None:
     assert conditions(cluster)["Failed"] == ("True", "BackoffLimitExceeded")
 
 
+@pytest.mark.slow
 async def test_restarts_in_place_count_against_the_limit(cluster: Any) -> None:
     run(cluster, "OnFailure", backoffLimit=2)
     await report(cluster, containerStatuses=[container_status("c", restartCount=1)])

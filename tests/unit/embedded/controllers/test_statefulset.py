@@ -71,6 +71,7 @@ def claim_list(cluster: Any) -> list[str]:
     return [claim["metadata"]["name"] for claim in cluster.registry.list("persistentvolumeclaims")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("when_deleted", ["Retain", "Delete"])
 async def test_claims_go_or_stay_with_the_set_as_its_policy_says(
     when_deleted: str, cluster: Any, make_set: Callable[..., Any]

@@ -90,6 +90,7 @@ def test_bad_spec_is_refused_with_a_remedy(api: Any, case: dict[str, Any]) -> No
         assert phrase in message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", BAD_COMPONENTS, ids=lambda case: case["name"])
 def test_what_is_wrong_inside_a_scenario_is_reported_when_its_parts_are_tried(
     api: Any, case: dict[str, Any]

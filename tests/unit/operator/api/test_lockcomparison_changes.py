@@ -66,6 +66,7 @@ def find_changed_lists(written: Any, stored: Any) -> Iterator[Any]:
         yield stored
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "path",
     sorted([*ROOT.glob("examples/*.yaml"), *ROOT.glob("chaos/faults/*.yaml")]),

@@ -132,6 +132,7 @@ def test_every_rule_has_a_message_on_one_line(kind: str) -> None:
             assert "\n" not in rule["message"], path
 
 
+@pytest.mark.slow
 def test_no_key_is_a_boolean_to_yaml() -> None:
     for kind in KINDS:
         for path, node in nodes(schema_of(kind), ""):

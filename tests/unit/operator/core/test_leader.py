@@ -193,6 +193,7 @@ async def test_a_silent_holders_lock_is_had_after_its_duration(
     assert lease(registry)["holderIdentity"] == "successor"
 
 
+@pytest.mark.slow
 async def test_renewals_go_on_and_a_deleted_lease_comes_back(locks: Any) -> None:
     registry, make = locks
     lock = await make("only", ManualClock(1000.0))
@@ -205,6 +206,7 @@ async def test_renewals_go_on_and_a_deleted_lease_comes_back(locks: Any) -> None
     keeping.cancel()
 
 
+@pytest.mark.slow
 async def test_whoever_cannot_renew_stops_before_another_may_begin_and_ends_after_a_while(
     caplog: pytest.LogCaptureFixture,
 ) -> None:

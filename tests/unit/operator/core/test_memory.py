@@ -79,6 +79,7 @@ def test_the_operator_starts_without_the_validators_of_its_kinds(started: dict[s
     assert started["validators"] == []
 
 
+@pytest.mark.slow
 def test_psycopg_is_loaded_only_for_a_postgresql(started: dict[str, list[str]]) -> None:
     assert "psycopg" not in started["modules for existing systems"]
 

@@ -99,6 +99,7 @@ async def test_a_request_with_an_unknown_outcome_may_be_active_for_a_lease_after
         running.cancel()
 
 
+@pytest.mark.slow
 async def test_a_pod_that_could_not_be_hit_is_tried_again_long_before_the_next_renewal(
     clock: ManualClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:

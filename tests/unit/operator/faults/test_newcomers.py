@@ -30,6 +30,7 @@ async def grow(lab: Lab, key: Key) -> None:
     await until(lambda: lab.status(key).get("joined") == list(NEW))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "spec",
     [

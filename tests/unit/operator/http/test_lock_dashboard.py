@@ -53,6 +53,7 @@ def test_the_labs_page_links_to_the_dashboard(tmp_path: Path) -> None:
     assert load.page == "http://localhost:8089/lab/locks-locust-0/"
 
 
+@pytest.mark.slow
 async def test_outside_a_run_the_labs_page_has_the_dashboards_operations(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -121,6 +121,7 @@ STALLS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("expect", [BOTH, CARRIED], ids=["own baseline", "carried baseline"])
 @pytest.mark.parametrize("stall", STALLS)
 async def test_a_link_that_stops_working_fails_once_the_wait_is_over(play, stall, expect):
@@ -129,6 +130,7 @@ async def test_a_link_that_stops_working_fails_once_the_wait_is_over(play, stall
     assert_mentions(get_failures(verdict)["workResumes"], "worker → db", "40")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_cut", [False, True], ids=["a whole log", "a log without its middle"])
 async def test_a_new_error_that_goes_on_fails_and_is_quoted_only_in_the_lead(play, tmp_path, is_cut):
     verdict, ended_s = await play(lines=logged(BROKEN, ONSET_S + 1), is_cut=is_cut)
@@ -172,6 +174,7 @@ SOUND = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("twin", SOUND)
 async def test_a_sound_service_passes(play, twin):
     verdict, _ = await play(**SOUND[twin])

@@ -60,6 +60,7 @@ EXCUSED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", EXCUSED)
 def test_a_rejection_that_may_be_right_passes(tmp_path, case):
     verdict = judge(EXCUSED[case], tmp_path)

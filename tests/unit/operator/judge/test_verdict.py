@@ -195,6 +195,7 @@ def test_at_a_low_rate_no_number_is_stated_and_only_a_clear_case_is_decided(
     assert next(check.result for check in verdict.checks if check.name == "failover") == result
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "shown"), [(200, r"≤7\d\dms"), (600, r"7\d\dms")])
 def test_the_status_shows_an_upper_bound_without_an_exact_failover(
     tmp_path: Path, rate: int, shown: str

@@ -67,6 +67,7 @@ async def test_apply_creates_and_then_changes_and_the_cache_knows_at_once(api: A
     assert cache.get("RaftCluster", NAMESPACE, "demo") == changed
 
 
+@pytest.mark.slow
 async def test_the_server_says_its_version(api: Any) -> None:
     _, kube, _ = api
     assert (await kube.get_version()).startswith("v1.")

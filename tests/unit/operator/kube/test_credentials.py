@@ -88,6 +88,7 @@ async def api(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[ApiServer]:
     await runner.cleanup()
 
 
+@pytest.mark.slow
 async def test_watches_and_requests_go_on_with_the_newer_token(api: ApiServer, tmp_path: Path) -> None:
     file = tmp_path / "token"
     file.write_text("first")

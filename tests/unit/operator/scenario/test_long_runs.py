@@ -118,6 +118,7 @@ async def test_a_run_that_will_not_fit_is_refused_before_it_starts(tmp_path: Pat
     assert "about 14,400,200 operations (4.0 GiB)" in status["reasons"][0]
 
 
+@pytest.mark.slow
 async def test_a_closed_loop_ends_while_its_history_fits(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -57,6 +57,7 @@ async def run_nemesis(lab: Lab, monkeypatch: pytest.MonkeyPatch, *faults: str) -
     return status
 
 
+@pytest.mark.slow
 async def test_another_fault_replaces_it_and_the_verdict_says_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -70,6 +71,7 @@ async def test_another_fault_replaces_it_and_the_verdict_says_so(
     assert [event.message for event in events_of(lab)].count(NOTE) == 1
 
 
+@pytest.mark.slow
 async def test_a_run_with_no_fault_left_is_inconclusive(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

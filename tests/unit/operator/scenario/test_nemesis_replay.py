@@ -130,6 +130,7 @@ def test_targets_do_not_depend_on_who_leads(
     assert list_targets(write_replay(tmp_path, faults)) == targets
 
 
+@pytest.mark.slow
 def test_the_run_s_own_timeline_comes_first(tmp_path: Path) -> None:
     written = {"kind": "ProcessFault", "spec": {"target": LEADER, "action": "pause", "duration": "1s"}}
     faults = [make_fault("pause", 7, 10, 0), make_fault("kill", 12, 14, 0, leader=1)]

@@ -28,6 +28,7 @@ from tests.unit.operator.scenario.surroundings import NAMESPACE, FakeHub, JudgeH
 TIMEOUT_S = 30 * SLOWDOWN
 
 
+@pytest.mark.slow
 async def test_the_judge_starts_before_the_history_is_fetched_and_begins_after_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

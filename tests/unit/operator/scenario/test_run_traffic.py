@@ -79,6 +79,7 @@ async def test_only_a_service_has_workloads_and_a_head_start(monkeypatch, speaks
     assert [pod.group for pod in records[0].pods] == groups
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("speaks", "has_faults", "broken", "links"),
     [

@@ -197,6 +197,7 @@ async def test_a_workload_that_is_no_longer_the_scenarios_is_not_changed(lab: La
     find_mention(status["reasons"], "Deployment web", "replaced")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("deadline", [{"progressDeadlineSeconds": 70}, {}])
 async def test_a_rollout_that_stands_still_ends_the_run_at_its_deadline_or_the_timeout(
     lab: Lab, deadline: dict[str, int]

@@ -93,6 +93,7 @@ READ_LIST = Invocation("read", "l", None, "list")
 INCR = Invocation("incr", "c", None, "counter")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("operation", "reply", "outcome", "value"),
     [
@@ -177,6 +178,7 @@ def test_a_redirect_moves_the_next_operation_to_the_member_it_names_and_the_hist
     assert [first[1].type, second[1].type] == ["fail", "ok"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("answer", [meta(b"-NOTLEADER it has stepped down\r\n"), b"", None])
 def test_a_client_that_was_redirected_asks_at_home_again_when_that_member_fails_it(
     tmp_path: Path, answer: bytes | None

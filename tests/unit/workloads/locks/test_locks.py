@@ -187,6 +187,7 @@ def test_counted_tokens_go_back_where_servers_have_counted_apart(three: Trio) ->
     assert (first.token, second.token, third.token) == (6, 7, 3)
 
 
+@pytest.mark.slow
 def test_an_etcd_lock_is_lost_with_its_key_and_shares_nothing_with_a_longer_name(
     urls: dict[str, str],
 ) -> None:
@@ -300,6 +301,7 @@ def test_each_member_of_etcd_is_reached_by_its_own_name(urls: dict[str, str], tm
     assert (done.stdout, done.stderr) == ("held\n", "")
 
 
+@pytest.mark.slow
 def test_a_holder_hears_in_time_that_its_lease_ends_though_it_still_waits_for_an_answer() -> None:
     answers = threading.Event()
 

@@ -68,6 +68,7 @@ async def test_the_operator_leaves_no_finalizer_and_no_annotation(lab: Lab, memb
     assert lab.get("ConfigMap", "demo-config") is not None
 
 
+@pytest.mark.slow
 async def test_a_settled_cluster_is_not_written_to(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})

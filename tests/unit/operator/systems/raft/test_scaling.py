@@ -227,6 +227,7 @@ async def test_a_secret_without_a_key_is_reported_and_never_overwritten(lab: Lab
     await until(lambda: is_ready(lab))
 
 
+@pytest.mark.slow
 async def test_a_cluster_that_never_started_begins_with_the_size_that_it_was_made_with(
     lab: Lab, five: list[Any]
 ) -> None:
@@ -257,6 +258,7 @@ async def test_that_a_cluster_has_served_stays_known(lab: Lab, five: list[Any]) 
     assert lab.deleted_pods == []
 
 
+@pytest.mark.slow
 async def test_without_a_leader_the_members_stay_as_they_are_and_go_on_when_there_is_one(
     lab: Lab, five: list[Any]
 ) -> None:
@@ -348,6 +350,7 @@ async def test_a_member_that_fell_for_another_reason_is_not_replaced(lab: Lab, f
     assert (raft.orders, lab.deleted_pods) == ([], [])
 
 
+@pytest.mark.slow
 async def test_a_replacement_goes_on_where_an_operator_left_it(lab: Lab, five: list[Any]) -> None:
     raft = FakeRaft(five, 3)
     await begin(lab, 3)
@@ -377,6 +380,7 @@ async def test_a_rollout_has_the_leader_hand_over_before_it_is_restarted(lab: La
     await until(lambda: any(expected in text for text in messages(lab, "MemberRestarted")))
 
 
+@pytest.mark.slow
 async def test_a_leader_that_does_not_hand_over_is_restarted_all_the_same(lab: Lab, five: list[Any]) -> None:
     raft = FakeRaft(five, 3)
     raft.refuses_to_transfer = True

@@ -51,6 +51,7 @@ def test_slots_are_those_of_redis(nodes: Nodes) -> None:
         assert slot_of(key) == ask(nodes[0], "CLUSTER", "KEYSLOT", key)
 
 
+@pytest.mark.slow
 def test_each_operation_goes_straight_to_the_primary_of_its_key(nodes: Nodes, tmp_path: Path) -> None:
     mix = Mix(read=40, write=20, cas=15, append=15, incr=10)
     load = Load(tmp_path, nodes, speaks="redis-cluster", mix=mix, keys=Keys(10), operation_timeout_ms=5000)

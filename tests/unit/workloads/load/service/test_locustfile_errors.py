@@ -191,6 +191,7 @@ BAD_CONSTRUCTOR = """
 SHAPE_RAISED = ["LoadTestShape Stages", "locustfile.py, line 12: TypeError"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("more", "workers", "message"),
     [

@@ -226,6 +226,7 @@ def unframed(data: bytes) -> tuple[int, bytes]:
     return one
 
 
+@pytest.mark.slow
 @budget(50)
 @given(st.data())
 def test_a_recorded_handshake_is_refused_in_any_order(data: st.DataObject) -> None:
@@ -273,6 +274,7 @@ def test_a_peer_whose_bytes_are_bent_is_accepted_up_to_there_and_cut_off(data: s
     in_a_loop(run)
 
 
+@pytest.mark.slow
 @budget(75)
 @given(st.lists(st.tuples(channels, payloads), max_size=6), st.booleans())
 def test_who_dials_believes_nobody_without_the_key(answers: list[tuple[int, bytes]], keyed: bool) -> None:

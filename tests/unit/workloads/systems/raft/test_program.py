@@ -37,6 +37,7 @@ def write_config(directory: Path, **changes: Any) -> str:
     return str(path)
 
 
+@pytest.mark.slow
 def test_help_says_how_to_start_a_member() -> None:
     assert "raft" in run("--help").stdout
     assert "--config FILE" in run("raft", "--help").stdout
@@ -100,6 +101,7 @@ def test_a_damaged_log_is_refused_with_exit_65_and_one_line(tmp_path: Path) -> N
     assert "Traceback" not in ended.stderr
 
 
+@pytest.mark.slow
 @needs_linux
 def test_a_log_without_what_was_committed_is_refused_with_exit_65_and_one_line(tmp_path: Path) -> None:
     bootstrap = Configuration(("demo-0",), (), (), {"demo-0": ("127.0.0.1", 1, 2, 3)})

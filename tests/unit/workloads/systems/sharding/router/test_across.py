@@ -53,6 +53,7 @@ def test_the_store_is_listed_as_if_it_had_no_shards(filled):
     assert sorted(seen) == [key.encode() for key in LETTERS]
 
 
+@pytest.mark.slow
 def test_a_range_comes_in_order_and_in_pages(filled):
     assert filled.ask("RANGE", "e", "i") == [b"0", [b"e", b"f", b"g", b"h"]]
     assert filled.ask("RANGE", "y", "", "VALUES") == [b"0", [b"y", b"24", b"z", b"25"]]
@@ -130,6 +131,7 @@ def test_nothing_is_missed_or_counted_twice_while_shards_move(seed):
     assert asked > 10
 
 
+@pytest.mark.slow
 def test_a_scan_meets_every_key_though_its_shard_moves():
     world = World(shards=4)
     assert world.ask("MSET", *[word for number in range(300) for word in (f"key:{number}", 1)]) == "+OK"

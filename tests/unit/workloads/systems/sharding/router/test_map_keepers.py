@@ -48,6 +48,7 @@ def world():
     return World(shards=4)
 
 
+@pytest.mark.slow
 def test_each_slot_has_one_leader_whichever_node_is_asked(world):
     answers = [world.ask("CLUSTER", "SLOTS", at=name) for name in world.names]
     assert all(answer == answers[0] for answer in answers)
@@ -105,6 +106,7 @@ def test_a_store_by_range_has_no_map_for_clients():
     assert world.ask("SET", "a", 1, by_map=True) == "+OK"
 
 
+@pytest.mark.slow
 def test_a_client_gets_ask_for_a_moved_key_before_the_map_changes():
     world = World(shards=4)
     node = world.nodes["n0"]

@@ -19,6 +19,7 @@ def readers(world, number):
     world.wait(lambda: len({node.maps.version for node in world.nodes.values()}) == 1)
 
 
+@pytest.mark.slow
 def test_reads_are_spread_over_leader_and_readers_and_see_every_write(world):
     readers(world, 2)
     nodes = world.nodes["n0"].maps.current.shards[1].nodes

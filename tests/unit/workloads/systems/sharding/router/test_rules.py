@@ -67,6 +67,7 @@ class TestCached:
             stale += read < value
         assert stale > 100
 
+    @pytest.mark.slow
     def test_the_leader_hears_little_of_it(self):
         world = World(shards=2)
         world.ask("SET", "star", 0)
@@ -86,6 +87,7 @@ class TestCached:
 class TestSubSharded:
     RULE = SubSharded(b"likes", 8)
 
+    @pytest.mark.slow
     def test_its_parts_lie_apart_and_are_known_as_the_key(self):
         world = World(shards=4)
         names = list_sub_shard_names(world.nodes["n0"].maps.current.space, self.RULE)
@@ -265,6 +267,7 @@ def orders():
 
 
 class TestScattered:
+    @pytest.mark.slow
     def test_new_keys_go_to_all_shards_and_old_ones_stay(self, orders):
         current = orders.nodes["n0"].maps.current
         names = [
