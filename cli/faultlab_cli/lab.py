@@ -33,6 +33,15 @@ def get_home() -> Path:
     return Path(state) / "faultlab"
 
 
+def make_home() -> Path:
+    """Returns the home, which it creates if needed. Raises CliError if that folder is not the lab's."""
+    try:
+        WorldHome(get_home()).make()
+    except world.WorldError as error:
+        raise CliError(str(error)) from error
+    return get_home()
+
+
 def read_ip_families() -> list[str]:
     """Returns the pods' address families: FAULTLAB_IP_FAMILIES, as `IPv6` or `IPv4,IPv6`, else IPv4.
 

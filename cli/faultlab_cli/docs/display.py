@@ -40,12 +40,11 @@ def open_site(anchor: Anchor) -> None:
 
     Desktops drop the fragment from a file URL, so the browser gets a file that redirects to it.
     """
-    from faultlab_cli.lab import get_home
+    from faultlab_cli.lab import make_home
 
     target = build_url(anchor)
     if anchor.mark:
-        redirect_file = get_home() / "manual.html"
-        redirect_file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        redirect_file = make_home() / "manual.html"
         redirect_file.write_text(
             f'<!doctype html><meta http-equiv="refresh" content="0; url={html.escape(target)}">\n',
             encoding="utf-8",

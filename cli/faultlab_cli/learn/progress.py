@@ -7,9 +7,10 @@ lose other progress, and two terminals need no lock.
 import shutil
 import sys
 from pathlib import Path
-from typing import Literal
+from typing import Literal, get_args
 
-from faultlab_cli.lab import get_home
+from faultlab_cli.errors import CliError
+from faultlab_cli.lab import get_home, make_home
 
 Kind = Literal["lessons", "exercises"]
 
@@ -29,20 +30,19 @@ def read_done(kind: Kind) -> set[str]:
 def mark_done(kind: Kind, name: str) -> None:
     """Records a lesson or exercise as done. If that cannot be saved, only prints a warning."""
     try:
-        # The embedded world keeps its keys in the same home.
-        get_home().mkdir(mode=0o700, parents=True, exist_ok=True)
+        make_home()
         (get_progress_folder() / kind).mkdir(parents=True, exist_ok=True)
         (get_progress_folder() / kind / name).touch()
-    except OSError as error:
-        print(f"faultlab: your progress was not saved: {error.filename}: {error.strerror}", file=sys.stderr)
+    except (OSError, CliError) as error:
+        print(f"faultlab: your progress was not saved: {error}", file=sys.stderr)
 
 
 def reset() -> None:
-    """Deletes the folder that records which lessons and exercises the student has done.
-
-    If it is a symbolic link, only the link is removed. Raises OSError.
-    """
-    if get_progress_folder().is_dir() and not get_progress_folder().is_symlink():
-        shutil.rmtree(get_progress_folder())
-    else:
-        get_progress_folder().unlink(missing_ok=True)
+    """Forgets which lessons and exercises the student has done. Raises OSError or CliError."""
+    make_home()
+    for kind in get_args(Kind):
+        folder = get_progress_folder() / kind
+        if folder.is_dir() and not folder.is_symlink():
+            shutil.rmtree(folder)
+        else:
+            folder.unlink(missing_ok=True)

@@ -1,5 +1,6 @@
 """The files of a world below HOME, and how one tells whether a world is alive.
 
+    .faultlab-home   marks the directory as the lab's
     world.log        the log of the world's process
     world.json       where to reach the world that runs (`WorldInfo`)
     alive            held locked (flock) by the world's supervisor as long as it lives; holds its PID
@@ -32,8 +33,11 @@ with suppress(ImportError):  # Unavailable on Windows, where no world runs but t
     import fcntl
 
 _POLL_S = 0.02
-_KEPT_BY_PURGE = ("world.log", "alive", "starting", "progress")
-"""The files that `purge` keeps. `progress` belongs to whoever starts the world, and must outlast it."""
+_MARKER = ".faultlab-home"
+_STATE = ("kubeconfig", "pki", "state", "claims", "pods", "logs", "world.log.old", "temporary")
+"""The names that `purge` deletes. `temporary` comes last, so that an interrupted purge is repeated."""
+_WITHOUT_STATE = {"world.log", "alive", "starting", "progress", "manual.html", "lost+found"}
+"""The names that an unmarked home may have while it holds no world."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,10 +110,22 @@ class WorldHome:
         return self.path / "state" / "registry.sqlite"
 
     def make(self) -> None:
-        """Creates the directory, accessible only to its owner. Raises WorldError if that fails."""
+        """Creates or adopts the directory, accessible only to its owner.
+
+        Raises WorldError if that fails, or if the directory is in use for something else: its `logs` or
+        `state` would be taken for the world's. Homes up to version 0.6.0 have no marker, but a database.
+        """
+        marker = self.path / _MARKER
         try:
             self.path.mkdir(parents=True, exist_ok=True)
+            foreign = sorted(set(os.listdir(self.path)) - _WITHOUT_STATE)
+            if foreign and not marker.exists() and not self.database.exists():
+                raise WorldError(
+                    f"{self.path} holds files that Faultlab did not create, such as {foreign[0]}: "
+                    "set FAULTLAB_HOME to a new or empty directory"
+                )
             self.path.chmod(0o700)
+            marker.touch()
         except OSError as error:
             raise WorldError(
                 f"{self.path} cannot hold a world: {error.strerror}; choose a directory of your own"
@@ -213,15 +229,13 @@ class WorldHome:
             self.purge()
 
     def purge(self) -> None:
-        """Removes all state of a world that is gone; its log stays."""
-        if self.path.is_dir():
-            for entry in self.path.iterdir():
-                if entry.name in _KEPT_BY_PURGE:
-                    continue
-                if entry.is_dir() and not entry.is_symlink():
-                    shutil.rmtree(entry, ignore_errors=True)
-                else:
-                    entry.unlink(missing_ok=True)
+        """Removes the state of a world that is gone. Its log and all other files stay."""
+        for name in _STATE:
+            entry = self.path / name
+            if entry.is_dir() and not entry.is_symlink():
+                shutil.rmtree(entry, ignore_errors=True)
+            else:
+                entry.unlink(missing_ok=True)
 
     def read_log_tail(self, lines: int = 15) -> str:
         """Returns the last lines of the world's log, for error messages; "" if there is no log."""
