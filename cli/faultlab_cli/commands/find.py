@@ -44,9 +44,14 @@ def find(
         ),
     ],
     budget: Annotated[
-        str,
-        typer.Option("--budget", metavar="TIME", help="How long the search may take."),
-    ] = "10m",
+        str | None,
+        typer.Option(
+            "--budget",
+            metavar="TIME",
+            help="Search for this long, and spend spare time on longer faults and on pairs. Without it, the "
+            "search ends once it has tried every permitted single fault.",
+        ),
+    ] = None,
     continued: Annotated[
         Path | None,
         typer.Option(
@@ -63,8 +68,11 @@ def find(
     ] = None,
     require_complete: Annotated[
         bool,
-        typer.Option("--require-complete", help="Exit with 2 if a permitted single fault was not tried."),
-    ] = False,
+        typer.Option(
+            "--require-complete/--no-require-complete",
+            help="Exit with 2 if a permitted single fault was not decided, or if a check was dropped.",
+        ),
+    ] = True,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the plan, and run nothing.")] = False,
     allow_data_loss: Annotated[
         bool,
@@ -164,9 +172,10 @@ def find(
 ) -> None:
     """Search for faults that a system does not survive, and write a Scenario that repeats each failure.
 
-    It watches one run without faults, screens each fault in a short run, and then tries pairs. A failure is
-    confirmed by a full run, and shrunk to the faults that it needs. It exits with 1 if it found something.
-    Otherwise it exits with 130 after Ctrl-C, with 2 if it could not decide, and else with 0.
+    It watches one run without faults, and screens each fault in a short run. A failure is compared with a
+    run without the fault, confirmed by a full run, and shrunk to the faults that it needs. It exits with 1 if
+    it found something. Otherwise it exits with 130 after Ctrl-C, with 2 if it is incomplete or could not
+    decide, and else with 0.
     `faultlab docs find` lists the cases.
     """
     from faultlab_cli.alternatives.variants import build_request

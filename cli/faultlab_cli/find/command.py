@@ -37,7 +37,7 @@ from faultlab_cli.find.search import Search
 from faultlab_cli.find.services import list_advice
 from faultlab_cli.find.source import read_source, select_repeated_settings
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.summary import format_clock
+from faultlab_cli.find.summary import format_progress
 from faultlab_cli.images import prefetch
 from faultlab_cli.openapi.generator import (
     LoadGenerator,
@@ -69,7 +69,7 @@ class FindCommand:
     request: RunRequest
     target: RunTarget
     console: Console
-    budget: str
+    budget: str | None
     seed: int | None
     service: str | None
     logins: Sequence[str]
@@ -245,8 +245,10 @@ class FindCommand:
             raise CliError("--optional: expected a dependency of a service, and not what the load goes to")
         return replace(subject, protected=self.protected, disposable=self.disposable, optional=self.optional)
 
-    def _parse_budget(self) -> float:
-        """Returns the budget in seconds. Raises CliError."""
+    def _parse_budget(self) -> float | None:
+        """Returns the budget in seconds, if there is one. Raises CliError."""
+        if self.budget is None:
+            return None
         with contextlib.suppress(ValueError):
             if MIN_BUDGET.ms <= Duration(self.budget).ms <= MAX_BUDGET.ms:
                 return Duration(self.budget).seconds
@@ -290,7 +292,9 @@ class FindCommand:
             namespace = choose_namespace(source.applied, target.namespace, kube.namespace)
             yield kube, locate_subject(kube, namespace, source, has_one_user=is_embedded)
 
-    def _begin(self, subject: Subject, budget_s: float, earlier: Results | None) -> tuple[Path, Results]:
+    def _begin(
+        self, subject: Subject, budget_s: float | None, earlier: Results | None
+    ) -> tuple[Path, Results]:
         """Returns the search's folder, and its results with all that an earlier search contributes."""
         name = subject.source.written["metadata"]["name"][:38].rstrip("-.")
         seed = random.randrange(2**31) if self.seed is None else self.seed
@@ -303,7 +307,7 @@ class FindCommand:
         self,
         kube: Kube,
         subject: Subject,
-        budget_s: float,
+        budget_s: float | None,
         earlier: Results | None,
         generator: LoadGenerator | None,
     ) -> int:
@@ -318,7 +322,7 @@ class FindCommand:
         with self.console.status("") as status, contextlib.ExitStack() as stack:
 
             def show_progress(text: str) -> None:
-                status.update(Text(f"{format_clock(started + budget_s - time.monotonic())} left  {text}"))
+                status.update(Text(f"{format_progress(time.monotonic() - started, budget_s)}  {text}"))
 
             def reduce_load(control: Observation) -> Subject | None:
                 nonlocal started
@@ -328,14 +332,14 @@ class FindCommand:
                     results.add_note(
                         f"Because of a rate limit (429), the load no longer sends {join_names(dropped)}."
                     )
+                    self._print(results.notes[-1])
                 elif control.has_unsettled_work and generator.drop_settling():
-                    results.add_note(
-                        "Even without a fault, accepted work did not finish in time, so that is not checked. "
-                        "If the workers are only slow, lower load.users or raise auditTimeout with --set."
+                    results.dropped_checks["accepted work"] = (
+                        "it did not finish in time even without a fault. "
+                        "If the workers are only slow, lower load.users or raise auditTimeout with --set"
                     )
                 else:
                     return None
-                self._print(results.notes[-1])
                 started = time.monotonic()  # Like the trial, choosing the load does not count.
                 return subject.use_generated_load(supplied, [*dropped, *subject.left_out_operations])
 

@@ -3,6 +3,7 @@
 A failure in a short run is a suspect, which a run with full periods confirms before any other fault.
 """
 
+import math
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
@@ -20,6 +21,8 @@ from faultlab_operator.runs.resource_usage import Resource
 
 MAX_FULL_RUNS: Final = 2
 """How many runs with full periods a suspected failure gets to show itself again."""
+MAX_BACKOFF_S: Final = 60
+"""Within a budget, other faults are a better use of the time than a longer wait for a restart."""
 MIN_REDELIVERY_S: Final = 180
 MAX_REDELIVERY_S: Final = 300
 """The bounds of the time that a queue gets to redeliver a job. The minimum is `redelivery_s` of a generated
@@ -98,7 +101,7 @@ class Examiner:
         """Returns why a permitted experiment is not run even if there is time; empty if it is."""
         if finding := self._findings.find_contained(experiment):
             return f"it contains the faults of finding {finding.number}"
-        if self._session.get_backoff_s(experiment) is None:
+        if self._session.budget_s < math.inf and self._session.get_backoff_s(experiment) > MAX_BACKOFF_S:
             return "the kubelet would delay another restart of this container by more than a minute"
         return ""
 
@@ -132,7 +135,7 @@ class Examiner:
         elif observation.has_unsettled_work and result.suspicion:
             # Only a long wait tells a lost job from a backlog or a late redelivery.
             spare_s = self._session.get_time_left_s() - self._session.estimate_s(full) - RECOVERY_S
-            wait_s = min(MAX_REDELIVERY_S, max(MIN_REDELIVERY_S, int(spare_s)))
+            wait_s = int(min(MAX_REDELIVERY_S, max(MIN_REDELIVERY_S, spare_s)))
             self._session.show(f"Accepted work was left unfinished. A full run will wait {wait_s} s for it.")
             self._decide(run, replace(full, audit_timeout_s=wait_s))
         elif run.has_passed:

@@ -27,8 +27,8 @@ from faultlab_cli.find.summary import (
     describe_finding,
     describe_gaps,
     describe_totals,
-    format_clock,
     format_mark,
+    format_progress,
     list_grids,
 )
 from faultlab_cli.runs import junit
@@ -54,10 +54,10 @@ class Output:
         """Advice on how to supply a reproducer's masked secrets, by the finding's number."""
 
     def show_run(self, title: str, observation: Observation) -> None:
-        """Prints a run's verdict, and the budget that is left."""
-        left = format_clock(self._results.budget_s - self._results.elapsed_s)
+        """Prints a run's verdict, and the search's time."""
+        progress = format_progress(self._results.elapsed_s, self._results.budget_s)
         line = Text.assemble(
-            (f"{left:>5} left  ", "dim"),
+            (f"{progress:>10}  ", "dim"),
             (f"{observation.verdict:12}", _VERDICT_STYLES[observation.verdict]),
             "  ",
             title,

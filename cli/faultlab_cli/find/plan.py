@@ -13,14 +13,13 @@ from faultlab_cli.find.results import ExperimentResult
 from faultlab_cli.find.session import USUAL_CONTROL_S
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.trials import MAX_CHOSEN_USERS, SPIKE_FACTOR, TrialBuilder
-from faultlab_operator.runs.lead import explain_withheld
 
 
 def describe_plan(
     subject: Subject,
     experiments: Sequence[Experiment],
     rule: DataRule,
-    budget: str,
+    budget: str | None,
     *,
     chooses_users: bool = False,
     generated_load: Sequence[str] = (),
@@ -34,7 +33,8 @@ def describe_plan(
         if subject.is_created_per_run or subject.is_copy
         else "the running system"
     )
-    yield f"Plan for {whose} in namespace {subject.namespace}, within {budget}:"
+    limit = f"within {budget}" if budget else "until each fault is tried"
+    yield f"Plan for {whose} in namespace {subject.namespace}, {limit}:"
     yield f"  {_describe_load(subject, generated_load)}"
     yield from (f"    {line}" for line in generated_load[1:])
     yield "  Watch it under load, without faults."
@@ -60,7 +60,7 @@ def describe_plan(
         if not subject.missing_consent_to_replace:
             yield "    replace deletes a pod, and so ignores disruption budgets. So do vanish and coldStart."
     yield from (f"  {experiment.title}." for experiment in planned if not experiment.component)
-    if not subject.is_lock_comparison:
+    if budget and not subject.is_lock_comparison:
         yield "  Combine pairs of the faults that it survives."
     yield f"  By the manifests: {describe_size(subject, experiments, None)}"
     if not subject.is_created_per_run:
@@ -165,8 +165,6 @@ def describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str
         yield "Without --locustfile the load only asks for /, and shows nothing about what that does not use."
     if not control.has_audit:
         yield "The load has no audit, so lost or duplicated data is no finding."
-    if reason := control.withheld_logs:
-        yield f"Without logs, errors that never stop are no finding: {explain_withheld(reason)}."
     steady = {link.caller for link in control.steady_links}
     if unsteady := sorted({link.caller for link in control.traffic or ()} - steady):
         yield f"The calls of {join_names(unsteady)} are too irregular to show whether they resume."

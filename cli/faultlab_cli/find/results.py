@@ -17,7 +17,14 @@ Outcome = Literal["survived", "failed", "inconclusive", "notTried"]
 State = Literal["unfinished", "stopped", "finished"]
 """A search is `unfinished` while it runs, and remains so if it is killed."""
 Doubt = Literal[
-    "unfinished", "stopped", "suspicion", "nothingTested", "mostlyInconclusive", "untestedLink", "incomplete"
+    "unfinished",
+    "stopped",
+    "suspicion",
+    "nothingTested",
+    "mostlyInconclusive",
+    "untestedLink",
+    "incomplete",
+    "droppedCheck",
 ]
 
 
@@ -117,18 +124,21 @@ class Results(msgspec.Struct, rename="camel"):
 
     name: str
     seed: int
-    budget_s: float
+    budget_s: float | None
+    """None if the search takes as long as its single faults need."""
     elapsed_s: float = 0.0
     runs: int = 0
     findings: list[Finding] = []
     experiments: list[ExperimentResult] = []
     notes: list[str] = []
     """What the search left out or could not see."""
+    dropped_checks: dict[str, str] = {}
+    """The checks that the search had to do without, each with a clause that says why."""
     stopped: str = ""
-    """Why the search ended before its budget did; empty if it did not."""
+    """Why the search ended early; empty if it did not."""
     state: State = "unfinished"
     requires_complete: bool = False
-    """Whether every permitted single fault has to be tried."""
+    """Whether an undecided single fault or a dropped check is a doubt."""
     workloads: list[str] = []
     """The workload under load comes first."""
     idle_workloads: list[str] = []
@@ -158,8 +168,8 @@ class Results(msgspec.Struct, rename="camel"):
 
     @property
     def is_complete(self) -> bool:
-        """Whether every permitted single fault was tried."""
-        return all(result.outcome != "notTried" for result in self.singles)
+        """Whether every permitted single fault was decided."""
+        return all(result.is_decided for result in self.singles)
 
     def measure_inconclusive_links(self) -> dict[str, float]:
         """Returns the share of the faults that stayed Inconclusive, for each link where that is most."""
@@ -184,7 +194,9 @@ class Results(msgspec.Struct, rename="camel"):
             return "mostlyInconclusive"
         if 1 in self.measure_inconclusive_links().values():
             return "untestedLink"
-        return "incomplete" if self.requires_complete and not self.is_complete else None
+        if self.requires_complete and not self.is_complete:
+            return "incomplete"
+        return "droppedCheck" if self.requires_complete and self.dropped_checks else None
 
     @property
     def exit_code(self) -> int:

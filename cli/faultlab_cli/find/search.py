@@ -1,7 +1,7 @@
 """The loop of `faultlab find`, which chooses the next experiment.
 
-It watches the system without faults, and screens each fault in a short run. What is left of the budget goes
-to smaller reproducers, to the survived faults at full length, and to pairs.
+It watches the system without faults, screens each fault in a short run, and shrinks the reproducers. What is
+left of a budget goes to the survived faults at full length, and to pairs.
 """
 
 import contextlib
@@ -35,6 +35,8 @@ from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.trials import WANTED_REQUESTS_PER_S, Trial, TrialBuilder
 from faultlab_operator.faults.shapes import Shape
 from faultlab_operator.judge import doubts
+from faultlab_operator.judge.steady.catalog import ERRORS_STOP
+from faultlab_operator.runs.lead import explain_withheld
 
 MAX_UNUSABLE_DRAWS: Final = 100
 """The search ends once this many pairs in a row were tried already, or do not fit into the budget."""
@@ -158,6 +160,9 @@ class Search:
         results = self._results
         self._builder.control = control
         self._builder.checks_responses = "locustfile" in subject.load and control.has_correct_responses
+        results.dropped_checks |= self._builder.dropped_checks
+        if control.withheld_logs and subject.is_service:
+            results.dropped_checks[ERRORS_STOP.name] = explain_withheld(control.withheld_logs)
         for note in (*self._builder.notes, *describe_blind_spots(subject, control)):
             results.add_note(note)
         members = sorted(subject.members, key=lambda member: member is not subject.front)
@@ -189,28 +194,33 @@ class Search:
         session = self._session
         run_s = session.estimate_s(self._builder.build(experiment, 0)) + session.repair_s
         needed_s = session.get_elapsed_s() + 2 * run_s
-        if needed_s > self._results.budget_s:
+        if needed_s > session.budget_s:
             self._results.add_note(
                 f"To find and confirm one failure here can take --budget {math.ceil(needed_s / 60)}m."
             )
 
     def _try_faults(self) -> None:
-        """Tries single faults and then pairs while there is time, and leaves a user's own system healthy."""
+        """Tries the faults while there is time, and leaves a user's own system healthy."""
         with contextlib.suppress(OutOfTime):
             self._screen()
             self._examiner.examine_in_full(only_suspects=False)
             self._findings.refine()
-            for experiment, result in self._outcomes.items():
-                if result.outcome == "survived" and result.shortened and self._subject.is_service:
-                    self._examiner.examine(experiment, in_full=True)
-                    self._findings.refine()
-            for pair in self._draw_pairs():
-                self._outcomes[pair] = pair.to_result()
-                self._results.experiments.append(self._outcomes[pair])
-                self._examiner.examine(pair, in_full=True)
-                self._findings.refine()
+            if self._results.budget_s:
+                self._go_deeper()
         if not self._subject.is_copy:
             self._repairs.restore()
+
+    def _go_deeper(self) -> None:
+        """Spends the rest of the budget on the survived faults at full length, and then on pairs of them."""
+        for experiment, result in self._outcomes.items():
+            if result.outcome == "survived" and result.shortened and self._subject.is_service:
+                self._examiner.examine(experiment, in_full=True)
+                self._findings.refine()
+        for pair in self._draw_pairs():
+            self._outcomes[pair] = pair.to_result()
+            self._results.experiments.append(self._outcomes[pair])
+            self._examiner.examine(pair, in_full=True)
+            self._findings.refine()
 
     def _screen(self) -> None:
         """Gives each untried fault a short run, and each suspect a full one before the next fault."""

@@ -19,8 +19,8 @@ from faultlab_operator.judge.doubts import NOT_INJECTED
 from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, OBSERVATION_S, RECOVERED, RESTARTS
 
 MAX_RUNS: Final = 2000
-BACKOFF_S: Final = (0, 10, 20, 40)
-"""How long the kubelet delays a container's first four restarts. No new experiment causes a fifth."""
+BACKOFF_S: Final = (0, 10, 20, 40, 80, 160, 300)
+"""How long the kubelet delays each restart of a container. All later ones get the last delay."""
 USUAL_CONTROL_S: Final = 15
 """The length of a run without faults, until it has been measured."""
 
@@ -106,6 +106,7 @@ class Session:
         self._results = results
         self._clock = clock
         self._started = clock()
+        self.budget_s = results.budget_s or math.inf
         self.rng = random.Random(results.seed)
         self.control: Observation | None = None
         """The first run without faults, once it has come to a Pass or a finding."""
@@ -143,7 +144,7 @@ class Session:
     def run(self, trial: Trial, label: str, purpose: str = "") -> Observation:
         """Runs a trial without faults. Raises Stopped, and for a copy's health check OutOfTime."""
         is_limited = self._subject.is_copy and self.control is not None
-        limit_s = self._results.budget_s - self.get_elapsed_s() if is_limited else math.inf
+        limit_s = self.budget_s - self.get_elapsed_s() if is_limited else math.inf
         return self._run(trial, label, purpose, limit_s)
 
     def apply(self, experiment: Experiment, trial: Trial, label: str, purpose: str = "") -> Run:
@@ -152,8 +153,7 @@ class Session:
         # Every fault passes here, also when it is repeated or shrunk, and data may have appeared by then.
         if refusal := experiment.find_refusal(self.data_rule, trial.timeline):
             raise Stopped(f'"{trial.title}" was not run, because {refusal}')
-        backoff_s = self.get_backoff_s(experiment)
-        delay_s = 2 * BACKOFF_S[-1] if backoff_s is None else backoff_s
+        delay_s = self.get_backoff_s(experiment)
         if experiment.shape.is_severe:  # The delay begins with the kill, and not with the heal.
             delay_s = max(0, delay_s - int(get_length_s(trial.timeline[:1]) - START_S))
         recovery_s = None if trial.recovery_s is None else trial.recovery_s + delay_s
@@ -223,14 +223,14 @@ class Session:
         self._restarts = self._runner.count_recent_restarts()
         self._last_repair_s = seconds
 
-    def get_backoff_s(self, experiment: Experiment) -> int | None:
-        """Returns how long the kubelet may delay the experiment's restarts; None if that is too long."""
+    def get_backoff_s(self, experiment: Experiment) -> int:
+        """Returns how long the kubelet may delay the experiment's restarts."""
         most = 1
         for component, kills in Counter(experiment.killed).items():
             # A store's experiment names no component, and may hit any member.
             earlier = [count for name, count in self._restarts.items() if component in ("", name)]
             most = max(most, kills + max(earlier, default=0))
-        return BACKOFF_S[most - 1] if most <= len(BACKOFF_S) else None
+        return BACKOFF_S[min(most, len(BACKOFF_S)) - 1]
 
     def estimate_s(self, trial: Trial) -> float:
         """Returns how long a run of the trial is likely to take."""
@@ -257,7 +257,7 @@ class Session:
         The budget's end is kept for a last repair, or else for judging the last run and removing its copy.
         """
         closing_s = self.repair_s or (self.control_s or USUAL_CONTROL_S)
-        return self._results.budget_s - self.get_elapsed_s() - closing_s
+        return self.budget_s - self.get_elapsed_s() - closing_s
 
     def get_elapsed_s(self) -> float:
         return round(self._clock() - self._started, 1)

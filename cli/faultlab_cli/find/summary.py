@@ -19,7 +19,8 @@ DOUBTS: Final[Mapping[Doubt, str]] = {
     "nothingTested": "no fault was validly tested",
     "mostlyInconclusive": "most faults were Inconclusive",
     "untestedLink": "a link that carries work got no valid test",
-    "incomplete": "--require-complete needs every permitted single fault to be tried",
+    "incomplete": "the search is incomplete",
+    "droppedCheck": "a check was dropped",
 }
 MAX_REASON_LENGTH: Final = 300
 
@@ -28,6 +29,11 @@ def format_clock(seconds: float) -> str:
     """Formats a length of time as minutes and seconds, such as `9:05`. A negative one is `0:00`."""
     minutes, rest = divmod(max(0, round(seconds)), 60)
     return f"{minutes}:{rest:02}"
+
+
+def format_progress(elapsed_s: float, budget_s: float | None) -> str:
+    """Formats what is left of the budget, or without one the time so far."""
+    return format_clock(elapsed_s) if budget_s is None else f"{format_clock(budget_s - elapsed_s)} left"
 
 
 class Grid(NamedTuple):
@@ -82,7 +88,7 @@ def describe_totals(results: Results) -> str:
     totals = " ".join([totals, *describe_caveats(results)])
     if results.is_complete:
         return totals
-    covered = sum(result.outcome in ("survived", "failed") for result in results.singles)
+    covered = sum(result.is_decided for result in results.singles)
     return f"Covered {covered} of {format_count(len(results.singles), 'permitted fault')}. {totals}"
 
 
@@ -92,6 +98,8 @@ def describe_caveats(results: Results) -> Iterator[str]:
         yield f"Most faults on {join_names(links, limit=5)} stayed Inconclusive."
     if results.idle_workloads:
         yield f"No work and no fault reached {join_names(results.idle_workloads, limit=5)}."
+    if results.dropped_checks:
+        yield f"It did not check {join_names(list(results.dropped_checks), limit=5)}."
     suspects = sum(bool(result.suspicion) for result in results.experiments)
     if suspects and results.findings:  # Without a finding, the outcome says so.
         yield f"It left {format_count(suspects, 'further suspect')} undecided."
@@ -149,5 +157,9 @@ def describe_gaps(results: Results) -> Iterator[str]:
     if len(untried) > len(skipped) and not results.stopped:
         count = format_count(len(untried) - len(skipped), "experiment")
         yield f"· No time was left for {count}: raise --budget, or go on with --continue."
+    for check, reason in results.dropped_checks.items():
+        yield f"! Dropped the check of {check}, because {reason}."
+    if results.doubt in ("incomplete", "droppedCheck") and not results.findings:
+        yield "To accept these gaps, add --no-require-complete."
     if results.exception and all(finding.exception != results.exception for finding in results.findings):
         yield f"The Locust file raised an exception: {results.exception}"

@@ -245,6 +245,8 @@ class TrialBuilder:
         """The user's bounds on single faults of the Scenario's timeline."""
         self.notes: list[str] = []
         """A sentence for each kind of expectation that is left out."""
+        self.dropped_checks: dict[str, str] = {}
+        """See `Results.dropped_checks`."""
         self.own_recovery_s: float | None = None
         self.control: Observation | None = None
         """The run without faults, once it has passed."""
@@ -265,9 +267,8 @@ class TrialBuilder:
         if not any(_is_safety_check(entry["check"]) for entry in self._own):
             self._own = [*self._list_default_expectations(subject.load), *self._own]
         if len(self._own) + len(self._of_own_timeline) > MAX_OWN_EXPECTATIONS:
-            self.notes.append(
-                f"A Scenario has at most {MAX_EXPECTATIONS} expectations, so some were left out: write "
-                f"at most {MAX_OWN_EXPECTATIONS} of your own."
+            self.dropped_checks["some expectations"] = (
+                f"a Scenario has at most {MAX_EXPECTATIONS}: write at most {MAX_OWN_EXPECTATIONS} of your own"
             )
 
     def _list_default_expectations(self, load: Document) -> list[Document]:

@@ -129,7 +129,7 @@ class Lab:
     def search(
         self,
         subject: Subject,
-        budget_s: float = 3000,
+        budget_s: float | None = 3000,
         seed: int = 1,
         earlier: Results | None = None,
         **options,

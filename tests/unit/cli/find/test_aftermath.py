@@ -65,9 +65,9 @@ def test_the_users_wait_keeps_the_baseline_and_extends_the_timeout(tmp_path):
 @pytest.mark.parametrize("withheld", [None, "noConsent"])
 def test_without_logs_errors_are_not_checked_and_the_gap_is_named(tmp_path, withheld):
     lab = Lab(tmp_path, lambda _: replace(WORKING, withheld_logs=withheld))
-    notes = lab.search(make_shop(), 100).notes
+    results = lab.search(make_shop(), 100)
     assert bool(get_bounds(lab.scenarios[1]["spec"], "errorsStop")) == (not withheld)
-    assert any("Without logs" in note for note in notes) == bool(withheld)
+    assert ("errorsStop" in results.dropped_checks) == bool(withheld)
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,7 @@
 """`faultlab find` claims only what it measured: what is unknown is neither good nor bad."""
 
 import json
+from collections import Counter
 from dataclasses import replace
 from xml.etree import ElementTree
 
@@ -9,6 +10,7 @@ import pytest
 from faultlab_cli.find.observations import Growth, Traffic, Violation
 from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.repairs import MAX_HEALTH_CHECKS
+from faultlab_cli.find.report import render_report
 from faultlab_operator.runs.resource_usage import Resource
 
 from tests.support.sentences import assert_mentions, find_mention
@@ -116,17 +118,38 @@ def test_a_later_pass_clears_a_suspicion(tmp_path):
     assert lab.search(make_store(), 500).exit_code == 0
 
 
-@pytest.mark.parametrize(("budget_s", "is_complete"), [(50, False), (500, True)])
-def test_untried_faults_begin_the_last_line_and_give_2_only_on_request(tmp_path, budget_s, is_complete):
+@pytest.mark.parametrize(
+    ("budget_s", "behave", "doubt"),
+    [
+        (None, lambda _: PASS, None),
+        (50, lambda _: PASS, "incomplete"),
+        (None, lambda spec: INCONCLUSIVE if has_fault(spec, "pause", "web") else PASS, "incomplete"),
+        (None, lambda _: replace(PASS, withheld_logs="noConsent"), "droppedCheck"),
+    ],
+    ids=["complete", "untried", "inconclusive", "dropped"],
+)
+def test_a_gap_gives_2_in_every_output_unless_it_is_accepted(tmp_path, budget_s, behave, doubt):
     """The faults that need permission are never tried here, and do not count."""
-    lab = Lab(tmp_path)
+    lab = Lab(tmp_path, behave)
     results = lab.search(make_shop(may_replace=False), budget_s)
     assert not all(result.permitted for result in results.experiments)
-    last_line = summarize(lab)[0].splitlines()[-1]
-    assert last_line.startswith(f"Covered 2 of {len(results.singles)} ") != is_complete, last_line
     assert results.exit_code == 0
     results.requires_complete = True
-    assert results.exit_code == (0 if is_complete else 2)
+    assert (results.doubt, results.exit_code) == (doubt, 2 if doubt else 0)
+    summary, red_cases = summarize(lab)
+    assert summary.splitlines()[-1].startswith("Covered ") == (doubt == "incomplete")
+    assert ("Found nothing" in summary, "--no-require-complete" in summary) == (not doubt, bool(doubt))
+    assert bool(red_cases) == bool(doubt)
+    assert f"<title>{'Inconclusive' if doubt else 'Pass'}:" in render_report(results)
+
+
+@pytest.mark.parametrize("subject", [make_shop(), make_store(is_created_per_run=False)])
+def test_without_a_budget_each_permitted_fault_runs_once_despite_the_kubelets_backoff(tmp_path, subject):
+    lab = Lab(tmp_path, restarts=Counter(store=9, database=9))
+    results = lab.search(subject, None, allows_data_loss=True)
+    assert (results.state, results.is_complete) == ("finished", True)
+    assert sum(bool(scenario["spec"]["timeline"]) for scenario in lab.scenarios) == len(results.singles)
+    assert_mentions(lab.console.export_text(), f"{len(results.singles)} faults", "minutes", absent="left")
 
 
 @pytest.mark.parametrize("last_run", [1, 3])

@@ -166,7 +166,7 @@ def test_work_that_does_not_finish_without_a_fault_is_no_longer_audited(lab):
 
     lab.api = Jobs()
     lab.search.return_value.run.side_effect = search
-    assert_mentions(find("--allow-writes"), "accepted work did not finish", "not checked")
+    assert_mentions(find("--allow-writes"), "did not check accepted work", "auditTimeout")
     assert "accepted_work_finishes" not in lab.file.read_text()
     assert "acknowledged_creates_are_readable" in lab.file.read_text()
 
@@ -182,3 +182,12 @@ def test_a_rate_limited_call_leaves_the_file_with_those_that_need_its_ids(lab):
     lab.search.return_value.run.side_effect = search
     assert_mentions(find("--allow-writes"), "429", "no longer sends POST /notes")
     assert lab.file.read_text().count("Call('") == 1
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"), [((), (None, True)), (("--budget=1m", "--no-require-complete"), (60, False))]
+)
+def test_by_default_a_search_has_no_budget_and_must_be_complete(lab, options, expected):
+    find("--allow-writes", *options)
+    results = lab.search.call_args.args[3]
+    assert (results.budget_s, results.requires_complete) == expected
