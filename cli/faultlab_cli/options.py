@@ -98,6 +98,6 @@ AllowOutside = Annotated[
     bool,
     typer.Option(
         "--allow-outside",
-        help="Let a Compose file's copy name and reach outside systems: no check, NetworkPolicy or watch.",
+        help="Let a Compose file's copy reach other systems, such as a real database or a package index.",
     ),
 ]

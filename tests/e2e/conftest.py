@@ -15,6 +15,7 @@ from faultlab_cli.doctor.check import Machine
 from tests.e2e.embedded_lab import EmbeddedLab
 from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, Lab
+from tests.e2e.network_policies import enforced_policies as enforced_policies
 from tests.support.cpu_share import can_share_cpu, double_cpu_share
 from tests.support.timeouts import pytest_itemcollected as pytest_itemcollected
 

@@ -25,6 +25,7 @@ def build_service(script: str, **fields: object) -> dict:
 @pytest.mark.e2e
 @pytest.mark.extended
 @pytest.mark.also_on_kind
+@pytest.mark.usefixtures("enforced_policies")
 @pytest.mark.timeout(400)
 def test_each_service_starts_once_and_keeps_its_own_files(world_lab: Lab, tmp_path: Path) -> None:
     lab = world_lab

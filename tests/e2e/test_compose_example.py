@@ -56,6 +56,7 @@ def test_an_interrupted_search_keeps_its_finding_and_removes_the_copy(world_lab:
 @pytest.mark.e2e
 @pytest.mark.soak
 @pytest.mark.also_on_kind
+@pytest.mark.usefixtures("enforced_policies")
 @pytest.mark.timeout(60 * MINUTES + 1500)
 def test_one_command_finds_the_lost_orders_until_they_are_repaired(world_lab: Lab, tmp_path: Path) -> None:
     reader = Reader(world_lab, tmp_path)

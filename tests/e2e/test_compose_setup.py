@@ -21,6 +21,7 @@ MIGRATION = (
 @pytest.mark.e2e
 @pytest.mark.soak
 @pytest.mark.also_on_kind
+@pytest.mark.usefixtures("enforced_policies")
 @pytest.mark.timeout(600)
 def test_a_service_that_needs_its_tables_starts_only_with_the_setup(world_lab: Lab, tmp_path: Path) -> None:
     web = {

@@ -34,7 +34,7 @@ def compose(
 
     The Secrets that they refer to are not printed.
     """
-    from faultlab_cli.compose.egress import build_egress_policy
+    from faultlab_cli.compose.isolation import build_egress_policy
     from faultlab_cli.compose.project import ComposeOptions, read_project
     from faultlab_cli.compose.translation import Translation
     from faultlab_cli.terminal.console import PipedConsole
@@ -47,9 +47,9 @@ def compose(
     for note in translation.list_notes():
         console.print(note)
     if policies:
-        console.print("Added: a NetworkPolicy that limits the services' egress. --allow-outside omits it.")
-    for reference in translation.outside_references:
-        console.print(f"Warning: {reference}.")
+        console.print(
+            "Added: a NetworkPolicy. Unlike `faultlab find`, kubectl does not test that it is enforced."
+        )
     if secrets := translation.volumes.secrets:
         console.print(f"Not printed: the Secrets {', '.join(secrets)}. `faultlab find` creates them.")
 

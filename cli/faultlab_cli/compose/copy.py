@@ -16,8 +16,7 @@ from faultlab_cli import lab
 from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
-from faultlab_cli.compose import advice, images
-from faultlab_cli.compose.egress import DEFENCES, EgressWatch, build_egress_policy
+from faultlab_cli.compose import advice, images, isolation
 from faultlab_cli.compose.failures import StartError
 from faultlab_cli.compose.folders import Builds, find_builds
 from faultlab_cli.compose.front import choose_front, list_candidates, recheck_candidates
@@ -39,6 +38,7 @@ _LABELS: Final = {
     CHAOS: "enabled",
     DIAGNOSTICS: "enabled",
     CONSENT_LABEL: "enabled",
+    isolation.COPY_LABEL: "compose",
     "pod-security.kubernetes.io/enforce": "baseline",
 }
 
@@ -76,7 +76,10 @@ class Copy:
             self.setup = parse_steps(options.setup, self._project.services)
         obstacles.check(f"A kind cluster runs any image. {self._advise_kind(options)}")
         self.translation = Translation(self._project, on_cluster=not target.is_embedded)
-        self.policies = [] if options.allows_outside else [build_egress_policy(target.lab_namespace)]
+        # A permission for the embedded world does not cover a cluster to which the manifests are applied.
+        is_open = options.allows_outside and not target.is_embedded
+        self.policies = [] if is_open else [isolation.build_egress_policy(target.lab_namespace)]
+        self.was_started = False
         self.name = to_label(f"compose-{self._project.model['name']}")
 
     @property
@@ -100,26 +103,13 @@ class Copy:
         lines += [f"Setup: {step}" for step in self.public_options.setup]
         if self._target.is_embedded:
             lines.append("The copy has no route out of the embedded world.")
-            if not self._options.allows_outside:
-                lines.append("Work that it sends to another namespace there stops the load and the faults.")
         elif self._options.allows_outside:
             lines.append(
                 "The copy can reach the outside, such as a real database, mail server or payment API."
             )
-            lines += [f"  Allowed: {phrase}." for phrase in self.translation.outside_references]
         else:
-            lines.append(DEFENCES)
-            lines += [f"  Needs --allow-outside: {phrase}." for phrase in self.translation.outside_references]
+            lines.append("The copy starts only with proof that it reaches just itself, DNS and the lab.")
         self._print("\n".join(lines))
-
-    def check_outside(self) -> None:
-        """Raises CliError if the copy could reach outside systems without the user's permission."""
-        outside = self.translation.outside_references
-        if outside and not (self._target.is_embedded or self._options.allows_outside):
-            raise CliError(
-                f"nothing was started, because {join_names(outside, limit=3)}. Change that, or add "
-                "--allow-outside if the load and the faults may reach those systems"
-            )
 
     @contextmanager
     def start(self, *, keep: bool) -> Iterator[tuple[str, str]]:
@@ -127,7 +117,6 @@ class Copy:
         target = self._target
         project = self._project
         console = self._console
-        self.check_outside()
         with (
             contexts.use_cluster(self._world, target.kubeconfig, target.context, console) as kube,
             ExitStack() as cleanup,
@@ -140,8 +129,11 @@ class Copy:
             metadata = self._create_namespace(kube)["metadata"]
             namespace = metadata["name"]
             cleanup.callback(self._remove_namespace, kube, metadata)
-            for policy in self.policies:
-                kube.apply(policy, namespace)
+            path = f"/api/v1/namespaces/{target.lab_namespace}/pods"
+            operator = kube.list_objects(path, params={"labelSelector": SELECTOR})[0]
+            lab_image = operator["spec"]["containers"][0]["image"]
+            if not self._options.allows_outside:
+                self._isolate(Pods(kube, namespace, self.translation), lab_image)
             built = {}
             if target.is_embedded:
                 built = images.provide_embedded(project, self._builds.folders, namespace, cleanup, console)
@@ -153,22 +145,26 @@ class Copy:
                 cleanup.callback(self._print, f"The copy keeps running. `{command}` removes it.")
                 if target.is_embedded:
                     lab.start(persist=True)
-            path = f"/api/v1/namespaces/{target.lab_namespace}/pods"
-            operator = kube.list_objects(path, params={"labelSelector": SELECTOR})[0]
             planned = set(self.translation.list_notes())
-            lab_image = operator["spec"]["containers"][0]["image"]
             self.translation = Translation(project, built, lab_image, on_cluster=not target.is_embedded)
             for note in self.translation.list_notes():
                 if note not in planned:  # It comes from an image.
                     self._print(note)
             pods = Pods(kube, namespace, self.translation)
             self._startup = Startup(pods, self.setup, console)
+            self.was_started = True
             with self._explain_failure():
                 self._startup.run()
                 front = choose_front(self._startup, self._candidates)
-            if not self._options.allows_outside:
-                cleanup.enter_context(EgressWatch(OperatorPod(kube, target.lab_namespace), namespace).run())
             yield namespace, front
+
+    def _isolate(self, pods: Pods, lab_image: str) -> None:
+        """Raises CliError unless the copy is proven to reach no other system."""
+        if self._target.is_embedded:
+            isolation.check_world_is_unshared(pods.kube, self._target.lab_namespace)
+        else:
+            with self._console.status("Testing the copy's NetworkPolicy"):
+                isolation.enforce_policy(pods, self.policies[0], lab_image)
 
     def check_candidates(self) -> None:
         """Raises CliError if a service of the running copy that could get the load keeps exiting."""
@@ -217,7 +213,8 @@ class Copy:
             raise CliError("\n".join(lines)) from error
 
     def _advise_kind(self, options: ComposeOptions) -> str:
-        """Returns a sentence with the command that uses kind."""
+        """Returns a sentence with the command that uses kind. There, `--allow-outside` would permit more."""
+        options = replace(options, allows_outside=False)
         remedy = "add --context kind-faultlab"
         if self._find_options is not None:
             words = ["faultlab", "find", *options.arguments[1:], *self._find_options]

@@ -10,7 +10,6 @@ from typing import Final
 
 from faultlab.contract.locustfile.credentials import contains_credential
 from faultlab_cli.compose.names import rename_hosts
-from faultlab_cli.compose.outside import is_configuration
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.withheld import find_reason_by_name
 
@@ -24,6 +23,15 @@ _ENV_FILE: Final = re.compile(r"env[-.](local|dev(elopment)?|staging|prod(uction
 _DATA_FOLDER: Final = re.compile(r"(.*[-_]|pg|db)?data|uploads?|media|storage|logs?")
 _CODE_SUFFIXES: Final = (".js", ".php", ".py", ".rb", ".sh", ".sql", ".ts")
 _STORE_MARKS: Final = ("PG_VERSION", "ibdata1", "WiredTiger", "mnesia")
+_CONFIGURATION: Final = re.compile(
+    r"(?!package|composer|tsconfig|pyproject|openapi|swagger|(docker-)?compose|.*lock\b)"
+    r"(.*\.(cfg|cnf|conf|config|ini|json|properties|template|toml|ya?ml)|.*(config|settings).*|Caddyfile)"
+)
+
+
+def _is_configuration(path: Path) -> bool:
+    """Returns whether a file in a mounted folder has settings, in which hosts are renamed."""
+    return bool(_CONFIGURATION.fullmatch(path.name)) or path.parent.name in ("config", "settings")
 
 
 def is_data_folder(folder: Path) -> bool:
@@ -63,7 +71,7 @@ class ProjectFiles:
         if contains_credential(path.name, content):
             self.withheld.add(name)
             return None
-        if (is_named or is_configuration(path)) and b"\0" not in content:
+        if (is_named or _is_configuration(path)) and b"\0" not in content:
             self.configuration[name] = content.decode("latin-1")
             if path.suffix != ".py":  # In code, `host=my_db` names a variable.
                 return rename_hosts(self.configuration[name], self._hosts).encode("latin-1")

@@ -50,7 +50,6 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
             read_results(command.continued)
         if folder != command.continued and (folder / RESULTS_FILE).exists():
             raise CliError(f"{folder} has the results of another search: change --out, or use --continue")
-        copy.check_outside()
         # A fresh start would restart a protected service, and repeat a setup that may reach a real database.
         keeps_running = command.protected or options.allows_outside
         try:
@@ -72,7 +71,8 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
         finally:
             # `--continue` accepts only a folder that is empty or has results, and may have chosen another.
             file = folder / MANIFESTS_FILE
-            if not command.continued or ((folder / RESULTS_FILE).exists() and not file.exists()):
+            may_write = not command.continued or ((folder / RESULTS_FILE).exists() and not file.exists())
+            if copy.was_started and may_write:
                 folder.mkdir(parents=True, exist_ok=True)
                 file.write_text(copy.translation.format_manifests(copy.policies), "utf-8")
 

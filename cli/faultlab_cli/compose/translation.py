@@ -11,7 +11,6 @@ from faultlab.masking import Masker, SecretFinder
 from faultlab.text import join_names
 from faultlab_cli.compose.init_containers import TOOL_PREFIX, TOOLS_MOUNT, add_init_container, add_tools
 from faultlab_cli.compose.names import keeps_old_name, map_hosts, rename_hosts, to_label
-from faultlab_cli.compose.outside import list_outside_references
 from faultlab_cli.compose.project import Project, count_replicas
 from faultlab_cli.compose.proxies import DOCKER_DNS, IMAGE_PORTS, find_called_ports, is_proxy, join_settings
 from faultlab_cli.compose.stores import identify_server
@@ -84,7 +83,6 @@ class Translation:
         place_together(workload["spec"]["template"]["spec"] for workload in self.workloads.values())
         self._upstream_ports = self._find_upstream_ports()
         self.services = list(self._build_services())
-        self.outside_references = list(list_outside_references(project, self.volumes.files.configuration))
 
     def format_manifests(self, policies: Sequence[Document] = ()) -> str:
         """Returns the NetworkPolicies, and then all manifests except the Secrets, as YAML."""

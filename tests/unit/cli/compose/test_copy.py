@@ -3,34 +3,24 @@
 import json
 import shlex
 import subprocess
-import threading
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
-from ipaddress import ip_address, ip_network
 from pathlib import Path
 
 import httpx
-import msgspec
 import pytest
 import yaml
 from typer.testing import CliRunner
 
 from faultlab_cli.cluster import kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
-from faultlab_cli.compose import egress, failures, front, project, setup, startup
+from faultlab_cli.compose import failures, front, isolation, project, setup, startup
 from faultlab_cli.compose.pods import Outcome, Pods
 from faultlab_cli.find.command import FindCommand
 from faultlab_cli.main import app
 from faultlab_cli.runs.secrets import with_copy_secret
-from faultlab_operator.metering.egress import Egress, EgressReport
 
-from tests.support.polling import wait_until
+from tests.support.sentences import assert_mentions
 
 WEB = {"image": "web", "ports": [{"target": 5678}]}
-
-
-def report_nothing() -> list[EgressReport]:
-    return [EgressReport()]
 
 
 class Cluster(kube.Kube):
@@ -53,14 +43,18 @@ class Cluster(kube.Kube):
         """The services that exit, each with its restarts so far. It gets one more at each look."""
         self.delays: dict[str, int] = {}
         """The services that are slow, each with the number of looks until it is ready."""
-        self.reports: Callable[[], Iterable[EgressReport]] = report_nothing
-
-    @contextmanager
-    def stream_reports(self, _path: str, **_options: object) -> Iterator[httpx.Response]:
-        lines = (msgspec.json.encode(report) + b"\n" for report in self.reports())
-        yield httpx.Response(200, content=lines)
+        self.calls = (["silent", "answered"], ["silent"] * 3)
+        """What the caller of the isolation's proof logs before the policy is applied, and after."""
+        self.probes: dict[str, dict] = {}
+        """The pods of that proof."""
+        self.has_listener_failed = False
+        self.other_policies: list[dict] = []
 
     def apply(self, document: dict, _namespace: str) -> None:
+        if document["metadata"]["name"] in (isolation.LISTENER, isolation.CALLER):
+            self.probes[document["metadata"]["name"]] = document
+            self.policies.clear()
+            return
         if document["kind"] == "NetworkPolicy":
             self.policies.append((document, list(self.kinds)))
         if document["kind"] == "Secret":
@@ -71,7 +65,9 @@ class Cluster(kube.Kube):
             self.kinds[name] = document["kind"]
             self.events.append(f"create {name}")
 
-    def list_objects(self, _path: str, params: dict) -> list[dict]:
+    def list_objects(self, path: str, params: dict | None = None) -> list[dict]:
+        if path.endswith("/networkpolicies"):
+            return [*self.other_policies, *(policy for policy, _ in self.policies)]
         selector = params.get("labelSelector", "")
         name = selector.partition("=")[2]
         if selector == SELECTOR:
@@ -107,6 +103,14 @@ class Cluster(kube.Kube):
         name = request.url.path.rpartition("/")[2]
         if request.url.path.startswith("/apis/apps"):
             return httpx.Response(200, json={"status": {"replicas": 1}})
+        if request.url.path.endswith(f"{isolation.CALLER}/log"):
+            before, after = self.calls
+            return httpx.Response(200, text="\n".join(before + after * len(self.policies)))
+        if name in self.probes:
+            is_ready = not (self.has_listener_failed and self.policies)
+            status = {"conditions": [{"type": "Ready", "status": str(is_ready)}], "podIP": "10.0.0.5"}
+            pod = self.probes.pop(name) if request.method == "DELETE" else self.probes[name]
+            return httpx.Response(200, json=pod | {"status": status})
         if name == "log":
             return httpx.Response(200, text=self.logs.get(request.url.params["container"], ""))
         if request.method == "DELETE" and "/pods/" in request.url.path:
@@ -129,8 +133,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(kube, "connect", lambda *_: cluster)
     monkeypatch.setattr(OperatorPod, "await_ready", lambda *_: ())
-    monkeypatch.setattr(OperatorPod, "stream", cluster.stream_reports)
-    monkeypatch.setattr(OperatorPod, "read_token", lambda _: None)
+    monkeypatch.setattr(isolation, "ENFORCEMENT_TIMEOUT_S", -1)
     monkeypatch.setattr(FindCommand, "execute", lambda command: cluster.searches.append(command) or 0)
     monkeypatch.setattr(project, "_find_compose", lambda _: ["sh", "-c", "cat compose.yaml"])
     monkeypatch.setattr(front, "_answers_http", lambda _startup, _name, port: port != 22)
@@ -196,7 +199,7 @@ def test_a_service_that_may_end_gets_a_deployment_only_if_it_keeps_running(clust
     ("options", "settings", "message"),
     [
         ("-n compose-shop", {}, "exists"),
-        ("--dry-run", {}, "Neither sees"),
+        ("--dry-run", {}, "only with proof"),
         ("--dry-run --allow-outside", {}, "can reach the outside"),
         ("--budget 1s", {}, "--budget"),
         ("--protect wbe", {}, "expected a service"),
@@ -206,7 +209,6 @@ def test_a_service_that_may_end_gets_a_deployment_only_if_it_keeps_running(clust
         ("--setup 'web: seed __MASKED__'", {}, "by the secret"),
         ("--service nobody", {}, "nobody is no service"),
         ("--protect web --disposable web --dry-run", {}, "both name web"),
-        ("", {"environment": {"SMTP_HOST": "mail.invalid"}}, "SMTP_HOST of web"),
         ("", {"build": {"context": "."}}, "never pushes"),
     ],
 )
@@ -458,7 +460,8 @@ def test_the_policy_precedes_every_pod_and_is_among_the_manifests(cluster: Clust
     find("--lab-namespace lab --out found", web=WEB)
     ((policy, earlier_workloads),) = cluster.policies
     assert earlier_workloads == []
-    assert policy == egress.build_egress_policy("lab")
+    assert policy == isolation.build_egress_policy("lab")
+    assert cluster.probes == {}
     assert policy in yaml.safe_load_all(Path("found/compose-manifests.yaml").read_text())
     for options, count in (([], 1), (["--allow-outside"], 0)):
         output = CliRunner().invoke(app, ["convert", "compose", *options]).stdout
@@ -466,68 +469,34 @@ def test_the_policy_precedes_every_pod_and_is_among_the_manifests(cluster: Clust
 
 
 @pytest.mark.parametrize(
-    ("address", "port", "is_admitted"),
+    ("condition", "reason"),
     [
-        ("192.0.2.5", 443, True),
-        ("2001:db8::5", 80, True),
-        ("10.96.0.10", 53, True),
-        ("192.0.2.5", 5432, False),
-        ("10.1.2.3", 443, False),
-        ("172.18.0.1", 80, False),
-        ("169.254.0.1", 80, False),
-        ("fd00::5", 443, False),
+        ({"calls": (["answered"], ["answered"])}, "does not enforce"),
+        ({"calls": (["answered"], ["silent", "answered", "silent", "silent"])}, "does not enforce"),
+        ({"calls": (["silent"] * 3, ["silent"] * 3)}, "no answer even without"),
+        ({"has_listener_failed": True}, "listener failed"),
+        ({"other_policies": [{"metadata": {"name": "open"}, "spec": {"egress": [{}]}}]}, "open permits"),
     ],
 )
-def test_the_policy_admits_only_dns_and_the_public_web(address: str, port: int, is_admitted: bool) -> None:
-    def matches(block: dict) -> bool:
-        networks = [block["cidr"], *block.get("except", ())]
-        return [network for network in networks if ip_address(address) in ip_network(network)] == networks[:1]
-
-    admitting = []
-    for rule in egress.build_egress_policy("lab")["spec"]["egress"]:
-        blocks = [peer["ipBlock"] for peer in rule.get("to", ()) if "ipBlock" in peer]
-        has_port = "ports" not in rule or {"protocol": "TCP", "port": port} in rule["ports"]
-        admitting.append(has_port and ("to" not in rule or any(map(matches, blocks))))
-    assert any(admitting) == is_admitted
+def test_without_proof_of_isolation_nothing_starts_or_stays(cluster, condition: dict, reason: str) -> None:
+    vars(cluster).update(condition)
+    assert_mentions(find("--keep --out found", web=WEB), reason, "--allow-outside")
+    assert (cluster.kinds, cluster.secrets, cluster.namespaces) == ({}, {}, {"compose-shop"})
+    assert not Path("found").exists()
 
 
-def test_work_that_leaves_the_copy_interrupts_the_search(cluster: Cluster, monkeypatch) -> None:
-    searching = threading.Event()
-    interrupts = []
-
-    def report() -> Iterator[EgressReport]:
-        yield EgressReport()
-        searching.wait(30)
-        yield EgressReport((Egress("web", "192.0.2.5", 5432),))
-
-    def search(_command: FindCommand) -> int:
-        try:
-            searching.set()
-            wait_until(lambda: False, "the search is interrupted", 5)
-        except KeyboardInterrupt as interrupt:
-            interrupts.append(str(interrupt))
-        return 0
-
-    cluster.reports = report
-    monkeypatch.setattr(FindCommand, "execute", search)
-    error = find(web=WEB)
-    assert all(word in error for word in ("web", "192.0.2.5", "5432", "--allow-outside"))
-    assert interrupts[0] in error
-    assert cluster.namespaces == {"compose-shop"}
+def test_a_reproducer_needs_the_proof_too(cluster: Cluster) -> None:
+    cluster.calls = (["answered"], ["answered"])
+    Path("compose.yaml").write_text(json.dumps({"name": "shop", "services": {"web": WEB}}))
+    arguments = ["run", "raft-leader-partition", "--compose", "compose.yaml", "--context", "other"]
+    assert isinstance(CliRunner().invoke(app, arguments).exception, isolation.NotIsolated)
+    assert cluster.kinds == {}
 
 
-def test_a_copy_that_cannot_be_watched_gets_no_load(cluster: Cluster, monkeypatch) -> None:
-    monkeypatch.setattr(egress, "MAX_UNWATCHED_S", 0.05)
-    monkeypatch.setattr(egress, "RETRY_INTERVAL_S", 0)
-    cluster.reports = lambda: [EgressReport(unmeasured=("web-0",))]
-    assert "no agent measures web-0" in find(web=WEB)
-    assert cluster.searches == []
-
-
-def test_the_option_lifts_both_defences(cluster: Cluster) -> None:
-    cluster.reports = lambda: [EgressReport((Egress("web", "192.0.2.5", 5432),))]
-    find("--allow-outside", web=WEB | {"environment": {"DB_IP": "192.0.2.5"}})
-    assert (len(cluster.searches), cluster.policies) == (1, [])
+def test_with_the_permission_a_copy_needs_no_policy(cluster: Cluster) -> None:
+    cluster.calls = (["answered"], ["answered"])
+    find("--allow-outside", web=WEB)
+    assert (cluster.searches[0].repeat_options[-1], cluster.policies) == ("--allow-outside", [])
 
 
 @pytest.mark.parametrize("option", ["--protect web", "--allow-outside"])
