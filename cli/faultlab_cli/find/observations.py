@@ -25,12 +25,14 @@ from faultlab_operator.judge.steady.catalog import (
     OBSERVATION_S,
     RECOVERED,
     RESTARTS,
+    WORK_RESUMES,
 )
 from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.requests import MAX_TEXT, RequestClassifier, get_status_code
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.wrong_responses import check_wrong_responses
 from faultlab_operator.judge.windows import find_fault_windows, read_load_changes
+from faultlab_operator.runs.aftermath import LinkWork
 from faultlab_operator.runs.diagnostics import WithheldReason
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_operator.runs.scenario_spec import ExpectEntry, LinkRate
@@ -118,6 +120,8 @@ class Observation:
     """The busiest first. None if it was not measured."""
     steady_links: Sequence[LinkRate] = ()
     """The links that worked steadily before any fault."""
+    working_links: Sequence[LinkWork] = ()
+    """The traffic of all links, if the run showed that no work had stopped."""
     withheld_logs: WithheldReason | None = None
     """Why the run has no logs at all, if they were withheld."""
     called_by_unknown: Sequence[str] = ()
@@ -182,6 +186,7 @@ def observe(
     ends_failing = bool(verdict.service) and _is_failing(requests, *ending)
     unaffected_endpoints, failed_endpoints = _classify_endpoints(requests, timeline, verdict)
     own_cores = next((period.own_cores for period in verdict.cpu if period.name == "before"), 0)
+    has_resumed = any(check.check == WORK_RESUMES.name and check.result == "pass" for check in verdict.checks)
     return Observation(
         verdict=verdict.verdict,
         folder=folder,
@@ -201,6 +206,7 @@ def observe(
         seconds_per_fault=_estimate_seconds_per_fault(run, sent, before),
         traffic=_sum_traffic(run),
         steady_links=record.aftermath.list_steady_links() if record.aftermath else (),
+        working_links=record.aftermath.links if record.aftermath and has_resumed else (),
         withheld_logs=run.withheld_logs[0].reason if run.withheld_logs and not run.logs else None,
         called_by_unknown=_find_called_by_unknown(run),
         unaffected_endpoints=unaffected_endpoints,

@@ -11,7 +11,7 @@ from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
 from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.observations import Health, Observation
-from faultlab_cli.find.results import Finding, Results
+from faultlab_cli.find.results import Finding, Link, Results
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, get_length_s
 from faultlab_cli.find.trials import RECOVERY_S, Trial
@@ -118,6 +118,8 @@ class Session:
         self.history: list[Run] = []
         """Every finished run of an experiment."""
         self._latest: Run | None = None
+        self._link_rates: dict[Link, float] = {}
+        """The messages per second of each link, in the latest run in which no work had stopped."""
         self.show = recorder.show
         self.last_target = ""
         """The workload whose pods the latest fault hit; empty if it hit a link."""
@@ -179,7 +181,7 @@ class Session:
             raise Stopped(f"a search has at most {MAX_RUNS} runs")
         self._results.runs += 1
         self._latest = None
-        scenario = trial.write_into(
+        scenario = trial.update_link_rates(self._link_rates).write_into(
             self._subject.source.applied, f"find-{self._results.name}", self.control_s
         )
         observation = self._runner.run(scenario, label, limit_s)
@@ -188,6 +190,8 @@ class Session:
         if observation is None:
             self.show(f"Abandoned at the end of the budget: {purpose or trial.title}")
             raise OutOfTime
+        for link in observation.working_links:
+            self._link_rates[Link(link.caller, link.callee)] = max(link.before)
         self._results.exception = self._results.exception or observation.exception
         self.save()
         self._recorder.show_run(purpose or trial.title, observation)

@@ -2,7 +2,7 @@
 
 import copy
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
@@ -34,7 +34,7 @@ from faultlab_operator.judge.steady.catalog import (
 )
 from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S
+from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S, MIN_STEADY_RATE
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_operator.scenario.expectation import MAX_BASELINE_LINKS
 from faultlab_operator.scenario.resource import MIN_OPERATIONS_PER_FAULT
@@ -183,6 +183,22 @@ class Trial:
             planned_s = get_length_s(self.timeline) + self.wait_s + longest_s + OBSERVATION_S
             spec["timeout"] = f"{math.ceil(1.5 * control_s + planned_s + TIMEOUT_SLACK_S)}s"
         return document
+
+    def update_link_rates(self, rates: Mapping[Link, float]) -> "Trial":
+        """Returns the trial with these rates in the baseline of `workResumes`, less the links that are idle.
+
+        A cache that warms up needs its link a little less in each run, whereas work stops from one run to
+        the next.
+        """
+        expect = copy.deepcopy(list(self.expect))
+        for entry in expect:
+            for link in list(entry.get("baseline", ())):
+                if (rate := rates.get(Link(link["caller"], link["callee"]))) is None:
+                    continue
+                link["messagesPerSecond"] = rate
+                if rate < MIN_STEADY_RATE:
+                    entry["baseline"].remove(link)
+        return replace(self, expect=expect)
 
     def select_faults(self, kept: Sequence[int]) -> "Trial":
         """Returns the trial with only these entries of its timeline, and without the bounds on the others."""

@@ -66,12 +66,16 @@ class Aftermath(msgspec.Struct, frozen=True, rename="camel"):
     def list_silent_links(self, entry: ExpectEntry) -> list[tuple[LinkRate, LinkWork | None]]:
         """Returns the entry's links that were not seen to work again, each with its traffic if measured.
 
-        A link that has worked again stays so, since it may then have filled a cache.
+        A link that has worked again stays so, since it may then have filled a cache. What it had lost of its
+        usual rate before the first fault is not demanded back.
         """
         measured = {(link.caller, link.callee): link for link in self.links}
         silent = []
         for usual in self.list_steady_links() if entry.baseline is None else entry.baseline:
             link = measured.get((usual.caller, usual.callee))
-            if link is None or link.after < MIN_SHARE * usual.messages_per_second:
-                silent.append((usual, link))
+            rate = usual.messages_per_second
+            if link and self.onset_ns and max(link.before) >= MIN_STEADY_RATE:
+                rate = min(rate, max(link.before))
+            if link is None or link.after < MIN_SHARE * rate:
+                silent.append((LinkRate(usual.caller, usual.callee, rate), link))
         return silent

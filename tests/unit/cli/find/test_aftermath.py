@@ -10,6 +10,7 @@ from faultlab_cli.find.examiner import MIN_REDELIVERY_S
 from faultlab_cli.find.observations import Traffic, Violation
 from faultlab_cli.find.planner import list_experiments
 from faultlab_operator.resources.duration import Duration
+from faultlab_operator.runs.aftermath import LinkWork
 from faultlab_operator.runs.scenario_spec import LinkRate
 from faultlab_operator.scenario.resource import ScenarioSpec
 
@@ -51,6 +52,24 @@ def test_a_service_that_may_have_a_cache_must_resume_only_the_calls_that_the_fau
     specs = [scenario["spec"] for scenario in lab.scenarios if has_fault(scenario["spec"], "idle")]
     watched = {spec["title"].rpartition(" of ")[2] for spec in specs if "web" in list_watched(spec)}
     assert (len(specs), watched) == (3, {"web → database"})
+
+
+def test_a_link_whose_traffic_falls_from_run_to_run_is_followed_until_it_is_idle(tmp_path):
+    rates = iter((30, 12, 5, 1))
+
+    def behave(_):
+        rate = next(rates, 0)
+        return replace(WORKING, working_links=[LinkWork("bank", "cache", (0, 0, rate), rate)])
+
+    lab = Lab(tmp_path, behave)
+    lab.search(make_shop(), 200)
+    baselines = [
+        get_bounds(scenario["spec"], "workResumes")[0]["baseline"] for scenario in lab.scenarios[1:5]
+    ]
+    watched = [
+        [link["messagesPerSecond"] for link in links if link["caller"] == "bank"] for links in baselines
+    ]
+    assert watched == [[30], [12], [5], []]
 
 
 def test_the_users_wait_keeps_the_baseline_and_extends_the_timeout(tmp_path):

@@ -181,6 +181,12 @@ async def test_a_sound_service_passes(play, twin):
     assert verdict.verdict == "Pass", verdict.reasons
 
 
+@pytest.mark.parametrize(("after", "result"), [(6, "Pass"), (0, "Fail")])
+async def test_a_link_is_not_held_to_a_rate_that_it_had_lost_before_the_fault(play, after, result):
+    verdict, _ = await play(lambda second: 7 if second < ONSET_S else after, expect=CARRIED)
+    assert verdict.verdict == result
+
+
 async def test_a_run_without_damage_is_no_longer(play):
     assert (await play(lines=logged(BROKEN, ONSET_S, HEAL_S)))[1] == USUAL_END_S
 
