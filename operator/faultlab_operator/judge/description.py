@@ -97,7 +97,12 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         not_stated={name: time.reason for name, time in times.items() if time.ms is None},
         served=description.served,
         heat_maps=tuple(chain.from_iterable(section.heat_maps for section in sections)),
-        tables=(*build_replacement_tables(record), *description.tables, *own_tables, *build_cpu_tables(cpu)),
+        tables=(
+            *build_replacement_tables(record),
+            *description.tables,
+            *own_tables,
+            *build_cpu_tables(cpu, subject.steady_state),
+        ),
         service=description.service,
         aborted=record.abort_reason,
         cpu=cpu,

@@ -3,10 +3,9 @@
 Every check of a time or a rate asks this one measurement whether the machine explains a broken bound. The
 answers are upper limits, so they may turn a Fail into Inconclusive, but never into a Pass.
 
-Once a second, the agents measure the CPU pressure of the run's machines, and who used the cores. Pressure is
-the share of the time in which a process waited for a CPU, or without `/proc/pressure` the run queue. Pressure
-alone would excuse a service that spins. So a machine is *busy* only if processes outside the run, including a
-hypervisor, also use its cores, and few cores are idle. The waits while it is busy give three limits:
+Once a second, the agents measure the CPU pressure of the run's machines, who used the cores, and how long the
+run's pods waited for one. Waits alone would excuse a service that spins. So they count only up to the share
+of the machine that processes outside the run, including a hypervisor, took from it. That gives three limits:
 
 - the lost time, in which the pods waited for a CPU, or the machine did not let the load run;
 - the delay of one request or outage: its lost time, up to what MAX_SCHEDULING_STEPS and MAX_SLOWDOWN allow;
@@ -16,6 +15,7 @@ hypervisor, also use its cores, and few cores are idle. The waits while it is bu
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import pairwise
+from math import inf
 from statistics import median
 from typing import Final, NamedTuple
 
@@ -30,21 +30,8 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.runs.record import MachineCpu, RunRecord
 
-MIN_PRESSURE_RISE: Final = 0.1
-"""A machine can count as busy once its pressure is this far above the median before the first fault."""
-MIN_OUTSIDE_RISE_CORES: Final = 0.5
-"""Other programs must then use this much more than before. Otherwise the run itself raised the pressure."""
-HIGH_PRESSURE: Final = 0.3
-"""At this CPU pressure a machine can count as busy without a rise, because it was busy from the start."""
-MAX_IDLE_SHARE: Final = 0.25
-"""A machine is not busy while more than this share of its cores, and more than one, are idle.
-
-The kernel also counts it as pressure when a pod waits because of its own CPU limit.
-"""
-MIN_OUTSIDE_DRIFT_CORES: Final = 0.25
-"""Other programs count as steady while they use less than this much more than before the first fault."""
 MAX_BUSY_SHARE: Final = 0.25
-"""The largest share of a period that may be busy.
+"""The largest share of a period that other programs may take.
 
 Beyond it, a figure over the period is not the system's own.
 """
@@ -66,9 +53,11 @@ class _Interval(NamedTuple):
     own_cores: float
     outside_cores: float
     scheduling_delay_ms: float
-    waiting_share: float
-    """The largest share of the interval in which some pod can have waited for a CPU."""
+    queued_share: float
+    """The pods' summed waits for a CPU, as a share of the interval."""
     cpu_bound_pods: tuple[str, ...] | None
+    busy_share: float = 0.0
+    """The share of the interval that other programs can have taken from the run."""
 
 
 class Starvation:
@@ -76,31 +65,27 @@ class Starvation:
 
     def __init__(self, record: RunRecord, changes: Sequence[LoadChange] = ()) -> None:
         self._machines: list[list[_Interval]] = []
-        self._busy: list[list[_Interval]] = []
         if record.load_started_at is not None:
             zero_ns = parse_wall_ns(record.load_started_at)
             onsets = [parse_wall_ns(fault.onset) - zero_ns for fault in record.faults if fault.onset]
             for machine in record.cpu:
                 intervals = list(_read_intervals(machine, zero_ns))
-                self._machines.append(intervals)
-                self._busy.append(list(_select_busy(intervals, machine.cores, min(onsets, default=None))))
+                self._machines.append(
+                    _measure_busy_shares(intervals, machine.cores, min(onsets, default=inf))
+                )
         self._load_stalls = [
             Window(change.time_ns, change.time_ns + change.lasted_ns)
             for change in changes
             if change.lasted_ns and change.blocker is None
         ]
 
-    @property
-    def occurred(self) -> bool:
-        """Whether the run was starved at any time."""
-        return any(self._busy) or bool(self._load_stalls)
-
     def busy_ns(self, windows: Sequence[Window]) -> int:
         """Returns for how long other programs kept a machine busy in the windows, on the worst machine."""
-        longest_ns = 0
-        for busy in self._busy:
-            longest_ns = max(longest_ns, sum(overlap_ns for overlap_ns, _ in _iter_overlaps(busy, windows)))
-        return longest_ns
+        longest_ns = 0.0
+        for intervals in self._machines:
+            overlaps = _iter_overlaps(intervals, windows)
+            longest_ns = max(longest_ns, sum(ns * interval.busy_share for ns, interval in overlaps))
+        return round(longest_ns)
 
     def disturbs(self, windows: Sequence[Window]) -> bool:
         """Returns whether a machine was busy for so long that a figure over the windows is unreliable."""
@@ -108,7 +93,7 @@ class Starvation:
 
     def lost_ns(self, window: Window) -> int:
         """Returns the most time that any work can have lost in the window."""
-        waited_ns = max((_sum_waits_ns(busy, window) for busy in self._busy), default=0)
+        waited_ns = max((_sum_waits_ns(intervals, window) for intervals in self._machines), default=0)
         return min(waited_ns + self._stalled_ns([window]), window.length_ns)
 
     def delay_ns(self, window: Window, usual_ns: int = 0) -> int:
@@ -118,10 +103,11 @@ class Starvation:
         does not grow with the window. `usual_ns` is how long that work normally takes.
         """
         steps_ms: list[float] = []
-        for busy in self._busy:
-            if overlaps := list(_iter_overlaps(busy, [window])):
-                weighted_ms = sum(ns * interval.scheduling_delay_ms for ns, interval in overlaps)
-                steps_ms.append(weighted_ms / sum(ns for ns, _ in overlaps))
+        for intervals in self._machines:
+            overlaps = list(_iter_overlaps(intervals, [window]))
+            if busy_ns := sum(ns * interval.busy_share for ns, interval in overlaps):
+                weighted_ms = sum(ns * busy.busy_share * busy.scheduling_delay_ms for ns, busy in overlaps)
+                steps_ms.append(weighted_ms / busy_ns)
         limit_ns = MAX_SCHEDULING_STEPS * max(steps_ms, default=0) * NS_PER_MS + MAX_SLOWDOWN * usual_ns
         return min(self.lost_ns(window), round(limit_ns) + self._stalled_ns([window]))
 
@@ -135,8 +121,8 @@ class Starvation:
             known = interval.cpu_bound_pods
             return any(assume_cpu_bound if known is None else pod in known for pod in pods)
 
-        waits_ns = (_sum_waits_ns(list(filter(is_cpu_bound, busy)), window) for busy in self._busy)
-        return max(waits_ns, default=0)
+        starved = (list(filter(is_cpu_bound, intervals)) for intervals in self._machines)
+        return max((_sum_waits_ns(intervals, window) for intervals in starved), default=0)
 
     def summarize(self, name: str, windows: Sequence[Window]) -> PeriodCpu | None:
         """Returns the means of the machine with the highest pressure; None without readings in that time."""
@@ -193,39 +179,28 @@ def _read_intervals(machine: MachineCpu, zero_ns: int) -> Iterator[_Interval]:
             (last.own_s - first.own_s) / length_s,
             (last.outside_s - first.outside_s) / length_s,
             last.scheduling_delay_ms or DEFAULT_SCHEDULING_DELAY_MS,
-            pressure if last.queued_share is None else min(pressure, last.queued_share),
+            pressure if last.queued_share is None else last.queued_share,
             last.cpu_bound_pods,
         )
 
 
-def _select_busy(intervals: Sequence[_Interval], cores: int, onset_ns: int | None) -> Iterator[_Interval]:
-    """Yields the intervals in which other programs caused the pressure, and the interval after each.
+def _measure_busy_shares(intervals: Sequence[_Interval], cores: int, onset_ns: float) -> list[_Interval]:
+    """Returns the intervals with their `busy_share`. Those before `onset_ns` show what is usual.
 
-    A pod that spins or reaches its limit makes its own pressure. The intervals before `onset_ns` show what is
-    usual.
+    Others take what they use beyond the usual. They take all that they use if the machine is too small for
+    them and the run's usual work. Otherwise a pod that waits has spun, or has reached its own limit.
     """
-    before = [interval for interval in intervals if onset_ns is None or interval.window.end_ns <= onset_ns]
-    usual_pressure = median([interval.pressure for interval in before] or [0.0])
+    before = [interval for interval in intervals if interval.window.end_ns <= onset_ns]
     usual_own = median([interval.own_cores for interval in before] or [0.0])
     usual_outside = median([interval.outside_cores for interval in before] or [0.0])
-    was_busy = False
+    measured = []
     for interval in intervals:
-        own = interval.own_cores
         outside = interval.outside_cores
-        others_rose = outside - usual_outside >= max(MIN_OUTSIDE_RISE_CORES, own - usual_own)
-        became_busy = others_rose and interval.pressure - usual_pressure >= MIN_PRESSURE_RISE
-        # If the machine had room for the run until the fault, steady neighbours have not taken it away.
-        had_room = (
-            usual_pressure < HIGH_PRESSURE and onset_ns is not None and interval.window.end_ns > onset_ns
-        )
-        is_own_doing = had_room and outside - usual_outside < MIN_OUTSIDE_DRIFT_CORES
-        is_crowded = (
-            interval.pressure >= HIGH_PRESSURE and outside >= max(own, cores / 4) and not is_own_doing
-        )
-        is_busy = (became_busy or is_crowded) and cores - own - outside <= max(1, MAX_IDLE_SHARE * cores)
-        if is_busy or was_busy:  # Queues take a moment to drain.
-            yield interval
-        was_busy = is_busy
+        # A process wants a core while it runs, and while it waits.
+        wanted = (min(interval.own_cores, usual_own) + outside) * (1 + interval.pressure)
+        taken = outside if wanted > cores else max(outside - usual_outside, 0)
+        measured.append(interval._replace(busy_share=min(interval.pressure, taken / cores)))
+    return measured
 
 
 def _iter_overlaps(
@@ -244,7 +219,8 @@ def _sum_waits_ns(intervals: Sequence[_Interval], window: Window) -> int:
     """Returns the longest possible wait in the window: all waiting of an interval may have fallen into it."""
     overlaps = _iter_overlaps(intervals, [window])
     return sum(
-        min(ns, round(interval.waiting_share * interval.window.length_ns)) for ns, interval in overlaps
+        min(ns, round(min(interval.queued_share, interval.busy_share) * interval.window.length_ns))
+        for ns, interval in overlaps
     )
 
 

@@ -305,7 +305,7 @@ def _judge_late_recovery(
     if _recovers_within(state, limit_ns, baseline._replace(exempts_new_routes=True)):
         excuse = "the slow ones went to endpoints that nobody asked for before the fault"
         return make_undecided(record, f"{record.message}; but {excuse}")
-    if state.starvation.occurred:
+    if any(state.starvation.lost_ns(recovery.period.windows[0]) for recovery in state.recoveries):
         unstarved = state.measure_recoveries(state.unstarved, baseline)
         if all(state.unstarved.shorten_ns(recovery, state.record) <= limit_ns for recovery in unstarved):
             # A busy machine explains no silence.

@@ -283,7 +283,7 @@ def summarize_cpu_by_period(steady: SteadyState) -> tuple[PeriodCpu, ...]:
     return tuple(filter(None, summaries))
 
 
-def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
+def build_cpu_tables(periods: Sequence[PeriodCpu], steady: SteadyState) -> tuple[TableRecord, ...]:
     """Returns the table of CPU use by period, which is folded unless the machine was busy.
 
     The result is empty without periods.
@@ -305,7 +305,9 @@ def build_cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
         )
         for period in periods
     )
-    is_calm = not any(period.busy_seconds for period in periods)
+    is_calm = not any(
+        steady.starvation.disturbs(steady.timeline.get_period(cpu.name).windows) for cpu in periods
+    )
     return (TableRecord("The machine by period", heads, rows, folded=is_calm),) if rows else ()
 
 

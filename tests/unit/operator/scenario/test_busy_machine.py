@@ -112,6 +112,30 @@ def test_a_steady_neighbour_is_not_blamed_for_a_pods_own_use_or_limit(
     assert judged(run, tmp_path).verdict == expected
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        ((0.8, 1.3, 0.55), (0.86, 1.1, 0.8), "Inconclusive"),
+        ((0.8, 1.8, 0.1), (0.8, 1.8, 0.1), "Fail"),
+        ((0.8, 1.3, 0.55), (0.1, 0.6, 0.55), "Fail"),
+    ],
+    ids=["a second neighbour", "the run alone fills the machine", "the service leaves its CPU unused"],
+)
+def test_throughput_that_others_took_from_a_full_machine_fails_no_service(
+    tmp_path: Path, before: tuple[float, ...], after: tuple[float, ...], expected: str
+) -> None:
+    def service(time: int, _: str) -> Answer:
+        return Answer((75 if time > HEALED else 40) * MS)
+
+    run = measured(
+        service_run(service, RECOVERED, users=4, wait_ms=10), after, HEALED, ENDS, otherwise=before
+    )
+    verdict = judged(run, tmp_path)
+    assert verdict.verdict == expected
+    assert "fewer requests" in verdict.checks[0].message
+
+
 async def test_the_users_other_pods_on_a_node_count_as_the_runs_own(monkeypatch: pytest.MonkeyPatch) -> None:
     def make_pod(name: str, node: str = "a", **metadata: Any) -> dict[str, Any]:
         status = {"name": "app", "containerID": f"containerd://{name}", "state": {"running": {}}}
