@@ -24,8 +24,16 @@ from faultlab_operator.judge.power_failures import find_unfollowed_write_doubts
 from faultlab_operator.judge.replaced_pods import find_unrecovered_faults
 from faultlab_operator.judge.starvation import find_busy_machine_doubts
 from faultlab_operator.judge.steady.audits import check_audits
-from faultlab_operator.judge.steady.catalog import AUDIT, RECOVERED, SERVICE_CHECK_NAMES, resolve_check_name
+from faultlab_operator.judge.steady.catalog import (
+    AUDIT,
+    NO_WRONG_RESPONSES,
+    RECOVERED,
+    SERVICE_CHECK_NAMES,
+    resolve_check_name,
+)
+from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.steady.unready import find_unready_doubts
+from faultlab_operator.judge.steady.wrong_responses import can_reject_responses
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.traffic import find_idle_target_doubts
 from faultlab_operator.judge.validity import find_invalidity_reasons
@@ -67,7 +75,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     )
     audits = check_audits(measured, subject.steady_state, doubts) + check_client_assertions(measured.run)
     findings = CheckContext(measured, subject.durations, subject.steady_state, checker, deadline, audits)
-    checks = check_expectations(_collect_expectations(record), findings)
+    checks = check_expectations(_collect_expectations(record, subject.steady_state), findings)
     # Audits count even if the scenario does not list them among its expectations.
     if not any(check.check == AUDIT.name for check in checks):
         checks += audits
@@ -82,14 +90,17 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     )
 
 
-def _collect_expectations(record: RunRecord) -> list[ExpectEntry]:
-    """Returns the scenario's expectations, plus `recovered` if a removed pod got no Ready successor.
+def _collect_expectations(record: RunRecord, steady: SteadyState) -> list[ExpectEntry]:
+    """Returns the scenario's expectations, and those that every scenario has implicitly.
 
-    Every scenario implicitly expects such successors.
+    A removed pod must get a Ready successor, and a Locust file must accept each response with a 2xx status.
     """
     expect = list(record.scenario_spec.expect)
-    if find_unrecovered_faults(record) and RECOVERED not in map(resolve_check_name, expect):
+    listed = set(map(resolve_check_name, expect))
+    if RECOVERED not in listed and find_unrecovered_faults(record):
         expect.append(ExpectEntry(check=RECOVERED))
+    if NO_WRONG_RESPONSES.name not in listed and can_reject_responses(steady.requests):
+        expect.append(ExpectEntry(check=NO_WRONG_RESPONSES.name))
     return expect
 
 

@@ -110,7 +110,8 @@ NO_WRONG_RESPONSES: Final = Check(
     name="noWrongResponses",
     question="Did your Locust file accept every response that reported success?",
     details="A response is wrong if it has a 2xx status, and the file calls `response.failure()` or fails an "
-    "`assert` after it. Error statuses and timeouts do not count, so it can hold during an outage.",
+    "`assert` after it. Error statuses and timeouts do not count, so it can hold during an outage. With "
+    "a Locust file it is checked even if `expect` omits it, unless `failures` leaves out `rejected`.",
     held="no response was wrong",
     violated="a response was wrong",
     by=None,

@@ -2,6 +2,7 @@
 
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
+from faultlab.history.operations import Operation
 from faultlab.text import format_count
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.steady.catalog import NO_WRONG_RESPONSES
@@ -19,11 +20,22 @@ from faultlab_operator.systems.damage import sample_onsets
 def is_wrong_response(request: JudgedRequest) -> bool:
     """Returns whether the Locust file rejected a response that came in time and had a 2xx status."""
     is_rejected = request.failed and not request.hung and request.failure_kind == "rejected"
-    return is_rejected and _has_success_status(request)
+    return is_rejected and _has_success_status(request.operation)
 
 
-def _has_success_status(request: JudgedRequest) -> bool:
-    return 200 <= (get_status_code(request.operation) or 0) < 300
+def can_reject_responses(requests: RequestClassifier) -> bool:
+    """Returns whether a Locust file got a response with a 2xx status, and `failures` lets it reject one."""
+    spec = requests.spec
+    counts_rejections = not spec.failures or "rejected" in spec.failures
+    return (
+        bool(spec.load.locustfile)
+        and counts_rejections
+        and any(map(_has_success_status, requests.operations))
+    )
+
+
+def _has_success_status(operation: Operation) -> bool:
+    return 200 <= (get_status_code(operation) or 0) < 300
 
 
 def check_wrong_responses(requests: RequestClassifier, timeline: Timeline) -> CheckRecord:
@@ -33,7 +45,7 @@ def check_wrong_responses(requests: RequestClassifier, timeline: Timeline) -> Ch
         judged = list(requests.select(timeline.get_whole_period()))
     except Unmeasurable as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {error}")
-    successes = sum(map(_has_success_status, judged))
+    successes = sum(_has_success_status(request.operation) for request in judged)
     if not successes:
         return CheckRecord(name, "unknown", 0, 0.0, "no response had a 2xx status")
     responses = f"{format_count(successes, 'response')} with a 2xx status"

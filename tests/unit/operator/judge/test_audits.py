@@ -71,6 +71,7 @@ def test_a_failed_audit_is_a_fail_with_its_message_first_and_a_case_of_its_own(t
     assert cases(verdict) == {
         junit.VALIDITY_CASE: [],
         "errorRate during fault": [],
+        "noWrongResponses": [],
         "audit charges": [("failure", f"{TWICE} ({LOCATION})")],
         "audit stock": [],
     }
@@ -243,7 +244,7 @@ def test_audits_without_a_name_of_their_own_are_known_by_their_location(tmp_path
         audited(*(replace(PASSED, name=name, line=line) for name, line in listeners)), tmp_path
     )
     names = ["audit", *(f"audit locustfile.py:{line}" for line in (5, 10, 20))]
-    assert [check.name for check in verdict.checks[1:]] == names
+    assert [check.name for check in verdict.checks[2:]] == names
 
 
 def test_a_message_stays_one_line_of_text(tmp_path: Path) -> None:
@@ -266,5 +267,5 @@ def test_unfinished_work_is_told_from_lost_data(tmp_path: Path, outcome: Any, ex
     unfinished = replace(FAILED, name=SETTLING_AUDIT, line=20, outcome=outcome, message="it is still pending")
     verdict = recounted(audited(PASSED, unfinished), tmp_path)
     assert verdict.verdict == expected
-    assert [check.unsettled for check in verdict.checks] == [False, False, True]
+    assert [check.unsettled for check in verdict.checks] == [False, False, False, True]
     assert_mentions(verdict.reasons[0], "it is still pending")

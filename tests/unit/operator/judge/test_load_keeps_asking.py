@@ -371,7 +371,7 @@ def test_a_report_at_the_end_or_a_class_without_users_rules_out_a_pass(
     made = with_report(service_run(lambda *_: OK, ERRORS))
     made.history[-1].value |= msgspec.to_builtins(report)
     verdict = recounted(made, tmp_path)
-    assert (verdict.verdict, results(verdict)) == ("Inconclusive", "pass")
+    assert (verdict.verdict, results(verdict)) == ("Inconclusive", "pass pass")
     (only_reason,) = verdict.reasons
     assert verdict.doubts == (doubt,)
     assert_mentions(only_reason, *facts)
@@ -408,7 +408,7 @@ def test_throughput_that_fell_because_users_stopped_is_not_the_services_fault(tm
     made.history = [event for event in made.history if event.process not in gone]
     assert results(recounted(made, tmp_path)) == "fail fail"
     with_report(made, running=5, stopped=5, last_end_ns=BEGINS)
-    assert results(recounted(made, tmp_path)) == "pass unknown"
+    assert results(recounted(made, tmp_path)) == "pass unknown pass"
 
 
 def ended_early(made: Sample, by: str) -> Sample:
@@ -459,7 +459,7 @@ def test_throughput_that_fell_because_a_shape_took_users_away_is_not_the_service
         lambda *_: OK, '{check: throughput, during: fault, relativeTo: before, atLeast: "0.9"}'
     )
     with_report(silenced(made, range(5), BEGINS), running=5, first_dismissed_ns=dismissed_ns)
-    assert results(recounted(made, tmp_path)) == expected
+    assert results(recounted(made, tmp_path)) == f"{expected} pass"
 
 
 @pytest.mark.parametrize(("running", "expected"), [(2, "Pass"), (0, "Inconclusive")])

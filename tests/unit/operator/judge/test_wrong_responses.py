@@ -38,3 +38,25 @@ def test_other_failures_are_no_wrong_responses(tmp_path, answer, spec):
 def test_a_fault_is_not_blamed_for_responses_that_were_wrong_before_it(tmp_path):
     verdict = judged(service_run(between(5 * S, HEALED, WRONG, "GET /cart"), EXPECT), tmp_path)
     assert (verdict.verdict, verdict.checks[0].result) == ("Inconclusive", "unknown")
+
+
+@pytest.mark.parametrize(
+    ("answer", "spec", "results"),
+    [
+        (WRONG, {}, ["pass", "fail"]),
+        (UNAVAILABLE, {}, ["pass", "pass"]),
+        (WRONG, {"failures": ["status", "timeout", "connection"]}, ["pass"]),
+    ],
+    ids=["wrong", "an error", "rejections do not count"],
+)
+def test_with_a_locust_file_a_few_wrong_responses_are_no_tolerable_errors(tmp_path, answer, spec, results):
+    tolerant = '{check: errorRate, during: fault, atMost: "0.05"}'
+    run = service_run(between(BEGINS + S, BEGINS + S + 100 * MS, answer), tolerant, **spec)
+    run.record.spec["load"]["locustfile"] = {"inline": "..."}
+    assert [check.result for check in judged(run, tmp_path).checks] == results
+
+
+def test_a_locust_file_for_another_protocol_needs_no_response_with_a_2xx_status(tmp_path):
+    run = service_run(lambda *_: Answer(status=None), "{check: recovered, atMost: 5s}")
+    run.record.spec["load"]["locustfile"] = {"inline": "..."}
+    assert judged(run, tmp_path).verdict == "Pass"
