@@ -133,8 +133,9 @@ networkPolicies:
   enabled: false
   # -- TCP ports on which pods reach the API server, both the Service's port and the target port.
   apiServerPorts: [443, 6443]
-  # -- TCP ports of stores that the lab did not make, for ExistingSystems.
-  storePorts: [2379, 6379]
+  # -- What loads may reach besides their namespace and DNS, as NetworkPolicy egress rules. The default lets them
+  # install their `requirements` over HTTPS.
+  loadEgress: [{ports: [{protocol: TCP, port: 443}]}]
   # -- Who may reach the pages and Locust's page, as NetworkPolicy peers; empty means everybody. kubectl and
   # `faultlab run` come through the API server, whose address only you know: [{ipBlock: {cidr: 10.0.0.10/32}}].
   pagesFrom: []

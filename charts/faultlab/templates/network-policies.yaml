@@ -34,31 +34,18 @@ spec:
         - {protocol: TCP, port: {{ . }}}
         {{- end }}
         - {protocol: TCP, port: 7010}
-    # Members' admin port, their clients' for a key that is read or written from the lab's page, and the loads' page,
-    # in any namespace.
     - ports:
-        - {protocol: TCP, port: 7000}
-        - {protocol: TCP, port: 7002}
-        - {protocol: TCP, port: 8089}
-        # Redis and etcd of a LockComparison.
-        - {protocol: TCP, port: 6379}
-        - {protocol: TCP, port: 2379}
-      to:
+        - {protocol: UDP, port: 53}
+        - {protocol: TCP, port: 53}
+    # Members and loads, and users' systems where faults are allowed. Each has ports of its own.
+    - to:
         - namespaceSelector: {}
           podSelector:
             matchLabels:
               app.kubernetes.io/part-of: faultlab
-    {{- with .Values.networkPolicies.storePorts }}
-    # Stores that the lab did not make, which are asked who leads.
-    - ports:
-        {{- range . }}
-        - {protocol: TCP, port: {{ . }}}
-        {{- end }}
-      to:
         - namespaceSelector:
             matchLabels:
               faultlab.dev/chaos: enabled
-    {{- end }}
 {{- range .Values.namespaces }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -76,40 +63,24 @@ spec:
       app.kubernetes.io/part-of: faultlab
   policyTypes: [Ingress, Egress]
   ingress:
-    # Clients and peers; UDP is what agents send through the pods to prove that an edge is cut or whole.
-    - ports:
-        - {protocol: TCP, port: 7000}
-        - {protocol: TCP, port: 7001}
-        - {protocol: UDP}
-        # Redis and etcd of a LockComparison.
-        - {protocol: TCP, port: 6379}
-        - {protocol: TCP, port: 2379}
-        - {protocol: TCP, port: 2380}
-      from:
+    # Clients, peers and the operator.
+    - from:
         - podSelector:
             matchLabels:
               app.kubernetes.io/managed-by: faultlab
               app.kubernetes.io/part-of: faultlab
-    # Edges between loads and stores that the lab did not make are proven as well.
-    - ports:
-        - {protocol: UDP}
-      from:
-        - podSelector: {}
-    # The operator follows members and loads, whatever is cut, and asks members for keys.
-    - ports:
-        - {protocol: TCP, port: 7000}
-        - {protocol: TCP, port: 7002}
-        - {protocol: TCP, port: 8089}
-        # Redis and etcd of a LockComparison.
-        - {protocol: TCP, port: 6379}
-        - {protocol: TCP, port: 2379}
-      from:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: {{ $.Release.Namespace }}
           podSelector:
             matchLabels:
               {{- include "faultlab.selector" "faultlab-operator" | nindent 14 }}
+    # The probes that prove a fault on a link from a user's pod. Their receivers have ephemeral ports.
+    - ports:
+        - {protocol: UDP}
+        - {protocol: TCP, port: 32768, endPort: 60999}
+      from:
+        - podSelector: {}
     {{- with $.Values.networkPolicies.metricsFrom }}
     - ports:
         - {protocol: TCP, port: 7002}
@@ -117,30 +88,29 @@ spec:
         {{- toYaml . | nindent 8 }}
     {{- end }}
   egress:
-    - ports:
-        - {protocol: TCP, port: 7000}
-        - {protocol: TCP, port: 7001}
-        - {protocol: UDP}
-        # Redis and etcd of a LockComparison.
-        - {protocol: TCP, port: 6379}
-        - {protocol: TCP, port: 2379}
-        - {protocol: TCP, port: 2380}
-      to:
-        - podSelector:
-            matchLabels:
-              app.kubernetes.io/managed-by: faultlab
-              app.kubernetes.io/part-of: faultlab
-    # Stores that the lab did not make.
-    - ports:
-        {{- range $.Values.networkPolicies.storePorts }}
-        - {protocol: TCP, port: {{ . }}}
-        {{- end }}
-        - {protocol: UDP}
-      to:
+    # Each other, and the user's system under load.
+    - to:
         - podSelector: {}
-    # Names of members.
     - ports:
         - {protocol: UDP, port: 53}
         - {protocol: TCP, port: 53}
+{{- if $.Values.networkPolicies.loadEgress }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: faultlab-loads
+  namespace: {{ . | quote }}
+  labels:
+    {{- include "faultlab.labels" (list $ "faultlab-systems") | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/managed-by: faultlab
+      app.kubernetes.io/component: load
+  policyTypes: [Egress]
+  egress:
+    {{- toYaml $.Values.networkPolicies.loadEgress | nindent 4 }}
+{{- end }}
 {{- end }}
 {{- end }}
