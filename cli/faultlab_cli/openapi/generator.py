@@ -125,6 +125,12 @@ class LoadGenerator:
         """The 5xx status of each request that got one in the trial, by its method and path."""
         return (self._trial.server_errors if self._trial else {}) | self._page_trial.server_errors
 
+    @property
+    def unseen_jobs(self) -> list[str]:
+        """The requests, by method and path, that start a job whose end no audit can see."""
+        forms = [form.name for form in self._page_trial.forms if form.status == 202]
+        return list(map(escape_to_one_line, forms + (self._trial.list_unseen_jobs() if self._trial else [])))
+
     @contextlib.contextmanager
     def _open_service(self) -> Iterator[Service]:
         with connect(self._kube, self._namespace, self._port) as client:
@@ -241,7 +247,7 @@ class LoadGenerator:
 
     def drop_settling(self) -> bool:
         """Removes the audit of accepted work from the saved Locust file, and returns whether it had one."""
-        return self._replace_calls([call._replace(pending={}) for call in self._saved[0]])
+        return self._replace_calls([call._replace(states=()) for call in self._saved[0]])
 
     def _replace_calls(self, calls: Sequence[Call]) -> bool:
         """Rewrites the saved Locust file with these calls, and returns whether they differ from its own."""

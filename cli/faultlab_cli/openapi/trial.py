@@ -14,22 +14,14 @@ from typing import Any, Final
 
 import httpx
 
-from faultlab.load.api_audit import (
-    BY_ID,
-    Create,
-    State,
-    count_listings,
-    is_busy,
-    list_replaced,
-    read_values,
-    select_pending,
-)
+from faultlab.load.api_audit import BY_ID, Create, State, count_listings, list_replaced, read_values
 from faultlab.load.api_calls import USER_NAME, Call, Client, Id, Login, build_path
 from faultlab.masking import Masker
 from faultlab.text import format_count, join_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.openapi.document import PARAMETER, ApiDocument, Operation, extract_noun
 from faultlab_cli.openapi.ids import guess_ids, is_declared_id
+from faultlab_cli.openapi.jobs import can_show_progress, list_states
 from faultlab_cli.openapi.login import has_credential, list_logins
 from faultlab_cli.openapi.safety import LeftOut, Reason, describe_left_out, find_objection
 from faultlab_cli.openapi.samples import Fields, Sampler
@@ -43,8 +35,10 @@ SLOW_S: Final = 1.5
 """A slower operation would often exceed the default `requestTimeout` without any fault."""
 WORKER_WAIT_S: Final = 5
 """How long a new object may take to become readable."""
-SETTLING_READS: Final = 30
-"""How often an unfinished object is read, at ten reads in `WORKER_WAIT_S`."""
+WATCH_S: Final = 15
+"""How long the trial follows new objects, to see how their jobs end."""
+WATCH_INTERVAL_S: Final = 0.02
+"""A state that is shorter may be missed, but a fault will hardly catch a job in it either."""
 MAX_QUOTE_LENGTH: Final = 300
 
 
@@ -123,6 +117,8 @@ class Trial:
         self._tried: list[Call] = []
         self._indistinct: set[str] = set()
         """The creates without an audit because a read does not show whether it returns their very object."""
+        self._jobs: set[str] = set()
+        """The operations that start a job, except for those whose job only stores the object."""
         self.fastest_s: dict[str, float] = {}
         """The shortest latency of each operation that succeeded."""
 
@@ -154,6 +150,8 @@ class Trial:
         self._deadline = time.monotonic() + MAX_PASS_S
         self._confirm_calls()
         self._confirm_audits()
+        self._deadline = time.monotonic() + MAX_PASS_S
+        self._learn_jobs()
 
     def _request(self, method: str, path: str, name: str, **options: Any) -> httpx.Response:
         """Sends a request, and notes whether it succeeded and how fast. Raises LeftOut after the deadline."""
@@ -165,6 +163,8 @@ class Trial:
         self._last_responses[name] = response
         if response.is_success:
             self.succeeded.add(name)
+            if response.status_code == 202 and method != "GET":
+                self._jobs.add(name)
             self.server_errors.pop(name, None)
             self.fastest_s[name] = min(time.monotonic() - started, self.fastest_s.get(name, math.inf))
         elif response.is_server_error and name not in self.succeeded:
@@ -369,7 +369,7 @@ class Trial:
             # While a worker is behind, a request for a queued object would rightly get a 404.
             if (is_shown or is_declared) and not is_queued:
                 (self._own if is_shown or is_new else self._listed).setdefault(item, ids)
-        return call._replace(pending=self._learn_pending(call)) if call.audit else call
+        return call
 
     def _find_list(self, operation: Operation, call: Call) -> str:
         """Returns the name of the read that lists the call's latest object once; empty if none does.
@@ -401,18 +401,69 @@ class Trial:
         """Returns the response to the read with which the audit looks for the object."""
         return self._service.request("GET", create.path, headers=self._client.headers)
 
-    def _learn_pending(self, call: Call) -> dict[str, Any]:
-        """Creates an object, and returns the first values of those fields that then change by themselves."""
-        first = read_values(self._send(call))
-        for attempt in range(SETTLING_READS):
-            latest = read_values(self._get_object(self._client.acknowledged[-1]))
-            first = latest | first
-            if attempt and not any(map(is_busy, latest.values())):
-                return select_pending(first, latest)
-            if attempt >= 10 and time.monotonic() > self._deadline - MAX_PASS_S / 2:
-                break  # The remaining operations need the rest of the pass.
-            time.sleep(WORKER_WAIT_S / 10)
-        return {}  # It waits for something else than a worker, as an order waits for its payment.
+    def _learn_jobs(self) -> None:
+        """Sends each create again, and gives it the states through which its object then goes by itself."""
+        readings: dict[str, list[dict[str, Any]]] = {}
+        created = []
+        for call in self.calls:
+            readers = [
+                read for read in self.calls if read.name.startswith("GET") and _is_about(read, call.name)
+            ]
+            if call.name.startswith("GET") or not (call.audit or readers):
+                continue
+            with contextlib.suppress(LeftOut, LookupError):
+                client = self._client.fork()  # So no other call gets the object's id, and changes it.
+                response = self._send(call, client)
+                paths = {
+                    read.name: build_path(read, client.fill(list(read.ids), ""))
+                    for read in filter(None, [call.audit, *readers])
+                }
+                created.append((call, response, paths))
+                for path in paths.values():
+                    readings[path] = []
+                    self._add_reading(path, readings[path])  # At once, in case the job is quick.
+        self._watch(readings)
+        for call, response, paths in created:
+            if any(list_states(readings[path]) for path in paths.values()):
+                self._jobs.add(call.name)
+            if call.audit and (own := readings[paths[call.audit.name]]):
+                # A quick job has ended before the first read.
+                states = list_states([own[0] | read_values(response), *own])
+                self.calls[self.calls.index(call)] = call._replace(states=states or ())
+                if self._only_stores(call.audit, response, own[-1], paths[call.audit.name]):
+                    self._jobs.discard(call.name)
+
+    def _add_reading(self, path: str, readings: list[dict[str, Any]]) -> None:
+        response = self._service.request("GET", path, headers=self._client.headers)
+        if response.is_success:
+            readings.append(read_values(response))
+
+    def _watch(self, readings: Mapping[str, list[dict[str, Any]]]) -> None:
+        """Adds the values at each path to its list, for as long as work may change them."""
+        deadline = time.monotonic() + WATCH_S
+        while paths := [path for path, seen in readings.items() if not seen or can_show_progress(seen[-1])]:
+            time.sleep(WATCH_INTERVAL_S)
+            for path in paths:
+                self._add_reading(path, readings[path])
+            if time.monotonic() > deadline:
+                return
+
+    def _only_stores(self, read: Call, response: httpx.Response, values: dict[str, Any], path: str) -> bool:
+        """Returns whether the object at the path is all that its create's response has promised.
+
+        Then nothing is left to happen to it, and no other read can have its status.
+        """
+        item = next(operation.item for operation in self._reads.values() if operation.name == read.name)
+        return (
+            read_values(response).items() <= values.items()
+            and response.headers.get("Location", path).endswith(path)
+            and not can_show_progress(values)
+            and sum(other.method == "GET" and other.item == item for other in self.document.operations) == 1
+        )
+
+    def list_unseen_jobs(self) -> list[str]:
+        """Returns the names of the load's calls that start a job whose end the audit cannot see."""
+        return [call.name for call in self.calls if call.name in self._jobs and not call.states]
 
     def _confirm_audits(self) -> None:
         """Drops the audit of each create whose objects are not all recognized after the other calls."""
@@ -439,7 +490,7 @@ class Trial:
                 time.sleep(0.2)
         for index, call in enumerate(self.calls):
             if call.name in unreliable:
-                self.calls[index] = call._replace(audit=None, shows="", pending={})
+                self.calls[index] = call._replace(audit=None, shows="")
 
     def list_candidates(self) -> list[str]:
         """Returns the left-out operations that might reach a further service, the likeliest first.
@@ -487,15 +538,22 @@ class Trial:
         if self._indistinct:
             yield f"No audit for {join_names(sorted(self._indistinct))}: reads cannot tell objects apart."
         for call in self.calls:
-            if call.pending:
-                fields = join_names([name[:100] for name in call.pending], limit=3)
-                yield f"After {call.name}, {fields} must settle within auditTimeout (by default 30 s)."
+            if call.states:
+                end = str(call.states[-1])[:MAX_QUOTE_LENGTH]
+                yield f"A job of {call.name} must reach {end} within auditTimeout (by default 30 s)."
+        if unseen := self.list_unseen_jobs():
+            yield f"The audit cannot see how a job of {join_names(unseen)} ends."
         if audited:
             yield f"The audit reads back every acknowledged {join_names(audited)}."
         elif self.list_writes():
             yield "No create could be read back reliably, so lost data goes unnoticed."
         if listed := [call.name for call in self.calls if call.listed_by]:
             yield f"An audit looks for duplicates of {join_names(listed)}."
+
+
+def _is_about(read: Call, source: str) -> bool:
+    """Returns whether the read is about the object that the call named `source` has returned."""
+    return bool(read.ids) and isinstance(read.ids[-1], Id) and read.ids[-1].source == source
 
 
 def _make_unknown_id(key: str) -> str:

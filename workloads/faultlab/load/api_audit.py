@@ -22,13 +22,8 @@ PROGRESS_S: Final = 10
 RECENT_S: Final = 2
 """The creates of the load's last seconds came after the recovery, so no fault has touched their work."""
 MIN_STALLED_SHARE: Final = 0.2
-"""The share of those that stays unfinished if a worker has stalled, or one of its few processes."""
+"""The share of those that does not finish if a worker is broken, or one of its few processes."""
 _UNIQUE_TEXT: Final = re.compile("fl[0-9a-f]{10}")
-_BUSY: Final = re.compile(
-    r"(?i)pending|(en)?queued|waiting|scheduled|received|started|running|processing|retry(ing)?|in.?progress"
-)
-_FAILED: Final = re.compile(r"(?is)(.*\.)?(error|failed)=.*|[^=]*=(fail|error|reject|cancel|abort)\w*")
-"""A field that reports a failure, as NAME=VALUE."""
 
 
 class State(Enum):
@@ -37,6 +32,8 @@ class State(Enum):
     UNKNOWN = auto()
     LOST = auto()
     PENDING = auto()
+    DIVERTED = auto()
+    """Its job is in a state that it does not have without faults, as after a failure."""
     SETTLED = auto()
 
 
@@ -94,38 +91,28 @@ def _get_last_segment(path: str) -> str:
     return path.rstrip("/").rpartition("/")[2]
 
 
-def is_busy(value: Any) -> bool:
-    """Returns whether a value is a usual name for unfinished work, such as `running`."""
-    return bool(_BUSY.fullmatch(str(value)))
-
-
-def select_pending(first: Mapping[str, Any], last: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns the first values of an object's fields that have changed, if they can mark unfinished work.
-
-    A status is best, because a result stays empty if the work fails. Counters and times mark nothing.
-    """
-    changed = {name: value for name, value in first.items() if last.get(name, value) != value}
-    statuses = {
-        name: value
-        for name, value in changed.items()
-        if isinstance(value, str) and re.fullmatch("[A-Za-z_-]{1,40}", value)
-    }
-    return statuses or {name: value for name, value in changed.items() if value is None or value is False}
+def extract_state(values: Mapping[str, Any], statuses: Sequence[str]) -> dict[str, Any]:
+    """Returns a job's state: the values of its statuses, or without any, True for each field that is set."""
+    if statuses:
+        return {name: values.get(name) for name in statuses}
+    return {name: True for name, value in values.items() if value is not None and value is not False}
 
 
 @dataclass
 class Create:
-    """An acknowledged create. `name`, `shows` and `pending` are from its `Call`."""
+    """An acknowledged create. `name`, `shows`, `states` and `pending` are from its `Call`."""
 
     name: str
     request: tuple[str, bytes | None]
     """The path with its query, and the body."""
     status: int
     shows: str
+    states: Sequence[Mapping[str, Any]]
     pending: Mapping[str, Any]
     path: str = ""
     """Where the object is read. Empty if the response had no id."""
     state: State = State.UNKNOWN
+    job_state: Mapping[str, Any] = field(default_factory=dict)
     acknowledged_s: float = field(default_factory=time.monotonic)
 
     @property
@@ -134,7 +121,7 @@ class Create:
         return _get_last_segment(self.path)
 
     def classify(self, response: Any) -> State:
-        """Returns what the response to a read of `path` shows."""
+        """Returns what the response to a read of `path` shows, and notes the state of its job."""
         if response.status_code in (404, 410):
             return State.LOST
         if not 200 <= response.status_code < 300:
@@ -149,12 +136,15 @@ class Create:
             # Without `shows`, as in a file of 0.5.0, nothing says that a stored object would look different.
             return State.LOST if self.shows else State.UNKNOWN
         values = read_values(response)
-        if any(value and _FAILED.fullmatch(f"{name}={value}") for name, value in values.items()):
+        if not self.states:
+            is_pending = any(values.get(name) == first for name, first in self.pending.items())
+            return State.PENDING if is_pending else State.SETTLED
+        *earlier, end = self.states
+        self.job_state = extract_state(values, [name for name, value in end.items() if value is not True])
+        if end.items() <= self.job_state.items():
             return State.SETTLED
-        for name, first in self.pending.items():
-            if values.get(name) == first or is_busy(values.get(name)):
-                return State.PENDING
-        return State.SETTLED
+        is_pending = any(self.job_state.items() <= state.items() for state in earlier)
+        return State.PENDING if is_pending else State.DIVERTED
 
 
 def list_replaced(creates: Sequence[Create]) -> Iterator[Create]:
@@ -212,26 +202,36 @@ class CreateAudit:
         return lost
 
     def find_unsettled(self, redelivery_s: float) -> list[str]:
-        """Returns the paths of the objects whose work was unfinished when `find_lost` stopped waiting.
+        """Names the jobs that were unfinished when `find_lost` stopped waiting, or failed after the recovery.
 
-        Raises UndecidedError if a backlog or a queue's redelivery within `redelivery_s` may explain them.
+        Raises UndecidedError if a backlog, a queue's redelivery within `redelivery_s` or chance may explain
+        them.
         """
-        stuck = [create.path for create in self.acknowledged if create.state is State.PENDING]
-        if not stuck:
+        recent = self._list_recent_jobs()
+        failed = [create for create in recent if create.state is State.DIVERTED]
+        stuck = [create for create in self.acknowledged if create.state is State.PENDING]
+        names = [f"{create.path} {create.job_state or ''}"[:200].rstrip() for create in failed + stuck]
+        if not names:
             return []
-        problem = f"{len(stuck)} acknowledged creates were unfinished after {self.wait_s:g} s"
+        problem = f"{len(names)} acknowledged creates were unfinished or had failed after {self.wait_s:g} s"
         if self._is_draining:
             raise UndecidedError(f"{problem}, and the backlog was still draining: raise auditTimeout")
-        since_s = self.acknowledged[-1].acknowledged_s - RECENT_S
-        recent = [
-            create.state for create in self.acknowledged if create.pending and create.acknowledged_s > since_s
-        ]
-        if recent.count(State.PENDING) <= MIN_STALLED_SHARE * len(recent) and self.wait_s < redelivery_s:
+        late = sum(create.state in (State.PENDING, State.DIVERTED) for create in recent)
+        if late > MIN_STALLED_SHARE * len(recent):
+            return names
+        if not stuck:
+            raise UndecidedError(f"{problem}, such as {names[0]}. So few may fail without any fault")
+        if self.wait_s < redelivery_s:
             raise UndecidedError(
                 f"{problem}, but later ones finished. A queue may have lost them, or may yet redeliver them: "
                 f"set auditTimeout to {redelivery_s:g}s to decide"
             )
-        return stuck
+        return names
+
+    def _list_recent_jobs(self) -> list[Create]:
+        """Returns the jobs that were accepted after the recovery. Earlier ones may have met a fault."""
+        jobs = [create for create in self.acknowledged if create.states or create.pending]
+        return [create for create in jobs if create.acknowledged_s > jobs[-1].acknowledged_s - RECENT_S]
 
     def find_duplicates(self, host: str) -> list[str]:
         """Names the creates that were sent once, and are listed more often. Raises if a read fails."""
@@ -241,11 +241,10 @@ class CreateAudit:
         session = requests.Session()
         for path, texts in list(self.listed.items()):
             response = session.get(host + path, headers=self.headers, timeout=5, allow_redirects=False)
-            if response.status_code >= 500:
+            if response.status_code != 200:
                 raise UndecidedError(f"GET {path} answered {response.status_code}")
-            if response.status_code == 200:
-                counts = count_listings(response.json())
-                duplicates += [f"{text} in {path}" for text in texts if counts[text] > 1]
+            counts = count_listings(response.json())
+            duplicates += [f"{text} in {path}" for text in texts if counts[text] > 1]
         return duplicates
 
     def _poll(self, host: str, creates: list[Create]) -> None:
@@ -276,8 +275,14 @@ class CreateAudit:
             create.state = state
 
         Pool(8).map(read, creates)
+        recent = {create.path for create in self._list_recent_jobs()}
         while time.monotonic() < deadline:  # A worker may still be storing them, or working on them.
-            creates = [create for create in creates if create.state is not State.SETTLED]
+            creates = [
+                create
+                for create in creates
+                if create.state is not State.SETTLED
+                and (create.state is not State.DIVERTED or create.path in recent)
+            ]
             if not creates:
                 break
             time.sleep(0.5)

@@ -47,8 +47,9 @@ class Call(NamedTuple):
     audit: "Call | None" = None  # Reads what this call has created.
     shows: str = ""  # The text by which the audit recognizes the object, or {id} if only its id does.
     is_action: bool = False  # Whether a POST may change the objects whose ids it gets.
-    pending: Mapping[str, Any] = {}  # The values that a new object loses once its work is done.
+    pending: Mapping[str, Any] = {}  # In files up to 0.6.0, the values that an object has until its job ends.
     listed_by: str = ""  # The read, with the same ids, that lists each new object once.
+    states: Sequence[Mapping[str, Any]] = ()  # Those of the object's job without faults. The last is its end.
 
 
 class Login(NamedTuple):
@@ -152,7 +153,9 @@ class Client:
                 self.listed.setdefault(build_path(Call(call.listed_by), ids), set()).add(unique)
             if call.audit:
                 shows = self.fill(call.shows, unique)
-                create = Create(call.name, (target, body), response.status_code, shows, call.pending)
+                create = Create(
+                    call.name, (target, body), response.status_code, shows, call.states, call.pending
+                )
                 with contextlib.suppress(KeyError):
                     create.path = build_path(call.audit, [fields[field] for _, field in call.audit.ids])
                 self.acknowledged.append(create)

@@ -8,4 +8,6 @@ from faultlab_cli.openapi import trial
 @pytest.fixture(autouse=True)
 def no_waiting(monkeypatch):
     monkeypatch.setattr(trial, "WORKER_WAIT_S", 0)
+    monkeypatch.setattr(trial, "WATCH_S", 0)
+    monkeypatch.setattr(trial, "WATCH_INTERVAL_S", 0)
     monkeypatch.setattr(trial, "SLOW_S", 60)

@@ -14,6 +14,8 @@ from tests.unit.workloads.load.program import running, wait_for_status
 from tests.unit.workloads.load.service.test_audits import _report
 from tests.unit.workloads.load.service.test_own_locustfile import _config
 
+STATES = [{"status": "pending"}, {"status": "done"}]
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -39,13 +41,20 @@ def test_only_an_object_that_is_gone_fails_the_audit(tmp_path, unused_tcp_port, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("stuck", "outcome"), [(range(10_000), "failed"), ([2], "undecided")])
-def test_unfinished_work_is_not_reported_as_lost(tmp_path, unused_tcp_port, stuck, outcome):
+@pytest.mark.parametrize(
+    ("keys", "status", "argument", "outcome"),
+    [
+        (range(10_000), "failed", f"states={STATES}", "failed"),
+        ([2], "pending", "pending={'status': 'pending'}", "undecided"),  # As 0.6.0 wrote it.
+    ],
+)
+def test_unfinished_work_is_not_reported_as_lost(tmp_path, unused_tcp_port, keys, status, argument, outcome):
     api = Notes()
-    api.read = lambda key: (200, {"id": key, "status": "pending" if int(key) in stuck else "done"})
+    api.read = lambda key: (200, {"id": key, "status": status if int(key) in keys else "done"})
     read = Call("GET /notes/{id}", [Id("POST /notes", "id")])
-    create = Call("POST /notes", audit=read, shows="{id}", pending={"status": "pending"})
-    code = render_locustfile([create], None, [])
+    create = Call("POST /notes", audit=read, shows="{id}", states=STATES)
+    code = render_locustfile([create], None, []).replace(f"states={STATES}", argument)
+    assert argument in code
     with serve(api) as client:
         config = _config(tmp_path, client.base_url.port, code, {"env": {"FAULTLAB_AUDIT_TIMEOUT": "1"}})
         with running(config, unused_tcp_port) as base:

@@ -8,10 +8,11 @@ import pytest
 from faultlab.contract.audits import TIMEOUT_VARIABLE, UndecidedError
 from faultlab.load import api_audit
 from faultlab.load.api_calls import Api, Client
+from faultlab_cli.openapi import trial as trial_module
 from faultlab_cli.openapi.service import Service
 
 from tests.support.sentences import assert_mentions
-from tests.unit.cli.openapi.notes import TEXT, Notes, run_trial, serve, taking
+from tests.unit.cli.openapi.notes import ID, TEXT, Notes, run_trial, serve, taking
 
 TITLE = {"title": TEXT}
 QUANTITY = {"quantity": {"type": "integer"}}
@@ -168,54 +169,121 @@ class Jobs(Notes):
         return super().read(key)
 
 
+STORED = {"id": True, "title": True}
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("first", "last", "pending"),
+    ("first", "last", "states"),
     [
-        (None, None, {"status": "pending"}),
-        ({"done": False, "views": 0}, {"done": True, "views": 1}, {"done": False}),
-        ({"url": None, "error": None}, {"url": "/7.png"}, {"url": None}),
-        ({"status": "pending"}, {"status": "pending"}, {}),
-        ({"seen": "12:00"}, {"seen": "12:01"}, {}),
+        (None, None, [{"status": "pending"}, {"status": "done"}]),
+        ({"done": False}, {"done": True}, [STORED, STORED | {"done": True}]),
+        ({"url": None, "error": None}, {"url": "/7.png"}, [STORED, STORED | {"url": True}]),
+        ({"status": "pending"}, {"status": "pending"}, ()),
+        ({"seen": "12:00", "views": 0, "tag": None}, {"seen": "12:01", "views": 1}, ()),
     ],
 )
-def test_the_trial_learns_which_fields_settle(first, last, pending):
+def test_the_trial_learns_the_states_of_a_job(first, last, states):
     trial = run_trial(Jobs(first, last))
-    assert [call.pending for call in trial.calls if call.audit] == [pending]
-    assert ("must settle within auditTimeout" in "\n".join(trial.describe())) == bool(pending)
+    assert [call.states for call in trial.calls if call.audit] == [states]
+    assert ("must reach" in "\n".join(trial.describe())) == bool(states)
+    assert trial.list_unseen_jobs() == ([] if states else ["POST /notes"])
 
 
-def test_the_trial_waits_for_work_that_takes_several_seconds():
+@pytest.mark.slow
+def test_a_job_that_stays_in_any_state_on_its_way_is_unfinished(monkeypatch, clock):
+    monkeypatch.setattr(trial_module, "time", clock)
+    monkeypatch.setattr(trial_module, "WATCH_S", 15)
+    monkeypatch.setattr(trial_module, "WATCH_INTERVAL_S", 0.1)
+    monkeypatch.setattr(trial_module, "WORKER_WAIT_S", 5)
+    monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
     api = Jobs()
-    reads = Counter()
-
-    def work(key):
-        reads[key] += 1
-        return {"status": "done"} if reads[key] > 20 else {}
-
-    api.work = work
-    assert [call.pending for call in run_trial(api).calls if call.audit] == [{"status": "pending"}]
+    api.work = lambda _: {"status": "brewing" if clock.now_s < 12 else "served"}
+    with load_on(api) as load:
+        assert [state["status"] for state in load.call.states] == ["pending", "brewing", "served"]
+        api.work = lambda key: {"status": "brewing" if key == 1 else "served"}
+        load.create(30)
+        assert load.find_unsettled(redelivery_s=20) == ["/notes/1 {'status': 'brewing'}"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("first", "last", "work", "stuck"),
+    ("first", "last", "work", "broken"),
     [
-        (None, None, lambda _: {}, 10),
-        (None, None, lambda _: {"status": "running"}, 10),
-        (None, None, lambda key: {"status": "done"} if key % 2 else {}, 5),
-        (None, None, lambda _: {"status": "declined"}, 0),
-        ({"url": None}, {"url": "/7.png"}, lambda _: {"links": {"cancel": "/cancel"}}, 10),
-        ({"url": None}, {"url": "/7.png"}, lambda _: {"error": "no database"}, 0),
+        (None, None, lambda _: {}, 30),
+        (None, None, lambda key: {"status": "done"} if key % 2 else {}, 15),
+        (None, None, lambda _: {"status": "failed"}, 20),
+        (None, None, lambda key: {"status": "done" if key % 2 else "kaputt"}, 10),
+        (None, None, lambda key: {"status": "done" if key > 9 else "kaputt"}, 0),
+        ({"url": None}, {"url": "/7.png"}, lambda _: {}, 30),
+        ({"url": None}, {"url": "/7.png"}, lambda _: {"why": "no database"}, 20),
+        ({"url": None}, {"url": "/7.png"}, lambda key: {"url": "/8.png"} if key > 9 else {"why": "down"}, 0),
     ],
 )
-def test_work_that_never_moves_fails_and_a_reported_failure_does_not(monkeypatch, first, last, work, stuck):
+def test_every_job_must_end_and_those_after_the_recovery_as_in_the_trial(
+    monkeypatch, first, last, work, broken
+):
     monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
     api = Jobs(first, last)
     with load_on(api) as load:
         api.work = work
+        load.create(30)
+        assert len(load.find_unsettled()) == broken
+
+
+@pytest.mark.slow
+def test_a_rare_other_end_after_the_recovery_decides_nothing(monkeypatch):
+    monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
+    api = Jobs()
+    with load_on(api) as load:
+        api.work = lambda key: {"status": "declined" if key == 9 else "done"}
         load.create(10)
-        assert len(load.find_unsettled()) == stuck
+        with pytest.raises(UndecidedError, match="declined"):
+            load.find_unsettled()
+
+
+class Accepting(Notes):
+    """Answers a create with `status`, further fields and headers, and stores the note at once."""
+
+    def __init__(self, status=202, fields=(), *headers, paths=None):
+        super().__init__()
+        self.accept = lambda note: (status, note | dict(fields), *headers)
+        self.paths.update(paths or {})
+        self._polled = set()
+
+    def create(self, body):
+        return self.accept(super().create(body)[1])
+
+    def answer(self, method, path, body, credential):
+        if not path.endswith("/status"):
+            return super().answer(method, path, body, credential)
+        state = "done" if path in self._polled else "pending"
+        self._polled.add(path)
+        return 200, {"state": state}
+
+
+OWN_STATUS = {"/notes/{note_id}/status": {**ID, "get": {}}}
+NO_READ = {"/notes/{note_id}": {}}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("api", "is_unseen"),
+    [
+        (Accepting(), False),
+        (Accepting(201, paths=NO_READ), False),
+        (Accepting(paths=NO_READ), True),
+        (Accepting(paths=OWN_STATUS), True),
+        (Accepting(201, paths=OWN_STATUS), True),
+        (Accepting(201, paths=OWN_STATUS | NO_READ), True),
+        (Accepting(202, {"task": 17}), True),
+        (Accepting(202, {}, ("Location", "/tasks/17")), True),
+    ],
+)
+def test_a_job_whose_end_the_audit_cannot_see_is_reported(api, is_unseen):
+    trial = run_trial(api)
+    assert trial.list_unseen_jobs() == (["POST /notes"] if is_unseen else [])
+    assert ("cannot see" in "\n".join(trial.describe())) == is_unseen
 
 
 def test_a_backlog_passes_once_it_has_drained_and_decides_nothing_until_then(monkeypatch, clock):
@@ -269,9 +337,16 @@ def test_a_create_that_is_stored_twice_is_found_in_the_list_of_its_parent(copies
         for _ in range(3):
             client.send(creates[1])
         assert len(audit.find_duplicates(str(http.base_url))) == duplicates
-        api.answers["GET /notes"] = (503, {})
-        with pytest.raises(UndecidedError, match="GET /notes answered 503"):
-            audit.find_duplicates(str(http.base_url))
+        for status in (302, 401, 404, 429, 503):
+            api.answers["GET /notes"] = (status, {})
+            with pytest.raises(UndecidedError, match=f"GET /notes answered {status}"):
+                audit.find_duplicates(str(http.base_url))
+
+
+def test_what_the_trial_does_to_an_object_is_no_job():
+    api = Threads()
+    api.create = lambda body: Notes.create(api, body | {"comments": [], "tag": None})
+    assert not any(call.states for call in run_trial(api).calls)
 
 
 def test_a_create_that_is_always_listed_twice_has_no_audit_of_duplicates():
