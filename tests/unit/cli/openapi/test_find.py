@@ -166,7 +166,7 @@ def test_work_that_does_not_finish_without_a_fault_is_no_longer_audited(lab):
 
     lab.api = Jobs()
     lab.search.return_value.run.side_effect = search
-    assert_mentions(find("--allow-writes"), "did not check accepted work", "auditTimeout")
+    assert_mentions(find("--allow-writes"), "Dropped the check of accepted work")
     assert "accepted_work_finishes" not in lab.file.read_text()
     assert "acknowledged_creates_are_readable" in lab.file.read_text()
 
