@@ -1,5 +1,6 @@
 """`faultlab try`: proposes scenarios for what runs in a namespace."""
 
+import shlex
 from pathlib import Path
 from typing import Annotated
 
@@ -23,6 +24,26 @@ Login = Annotated[
         help="A Secret with the keys username and password, for a store that gets the load. Repeatable.",
     ),
 ]
+AllowDataLoss = Annotated[
+    bool,
+    typer.Option("--allow-data-loss", help="Every workload may lose its data, so clocks may be moved too."),
+]
+Disposable = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--disposable",
+        metavar="WORKLOAD",
+        help="This workload has no data, or may lose it: allow faults that restart it. May be repeated.",
+    ),
+]
+OptionalWorkloads = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--optional",
+        metavar="WORKLOAD",
+        help="Requests must succeed while this dependency, such as a cache, is away. May be repeated.",
+    ),
+]
 
 
 def try_namespace(
@@ -36,6 +57,9 @@ def try_namespace(
     force: Annotated[bool, typer.Option("--force", help="Replace the file if it exists.")] = False,
     service: Service = None,
     login: Login = None,
+    allow_data_loss: AllowDataLoss = False,
+    disposable: Disposable = None,
+    optional: OptionalWorkloads = None,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
@@ -45,13 +69,11 @@ def try_namespace(
 
     It only reads from the cluster: the namespace's workloads, pods, Services, ConfigMaps,
     PodDisruptionBudgets, Ingresses, Gateway routes and CloudNativePG Clusters, and the nodes for their
-    zones. It reads none of the namespace's Secrets, and sends nothing to its pods. If the namespace allows
-    faults, the lab also looks for database files in the containers. Scenarios that can destroy data are
-    marked. `faultlab run FILE` then runs the scenarios one after the other.
+    zones. It reads none of the namespace's Secrets, and sends nothing to its pods. A scenario that can
+    restart a workload needs --disposable or --allow-data-loss. `faultlab run FILE` then runs the scenarios
+    one after the other.
     """
     from faultlab_cli.cluster.contexts import choose_world, connect_existing
-    from faultlab_cli.cluster.operator_pod import OperatorPod
-    from faultlab_cli.discovery.data_search import connect_data_search
     from faultlab_cli.discovery.inventory import read_inventory
     from faultlab_cli.discovery.output import describe_plan, write_plan
     from faultlab_cli.discovery.proposals import build_plan
@@ -64,9 +86,18 @@ def try_namespace(
     inventory = read_inventory(
         kube, namespace, has_one_user=choose_world(world, kubeconfig, context) is World.embedded
     )
-    search = connect_data_search(OperatorPod(kube, lab_namespace), namespace)
-    plan = build_plan(inventory, service, login or (), search=search if inventory.allows_faults else None)
+    plan = build_plan(
+        inventory,
+        service,
+        login or (),
+        optional=optional or (),
+        disposable=disposable or (),
+        allows_data_loss=allow_data_loss,
+    )
     file = out or Path(f"{namespace}-scenarios.yaml")
     write_plan(plan, file, overwrite=force)
-    for line in describe_plan(inventory, plan, file, kube.options):
+    options = kube.options
+    if lab_namespace != DEFAULT_LAB_NAMESPACE:
+        options += f" --lab-namespace {shlex.quote(lab_namespace)}"
+    for line in describe_plan(inventory, plan, file, options):
         PlainPrinter().print(line)

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli.commands.discovery import Login, Service
+from faultlab_cli.commands.discovery import AllowDataLoss, Disposable, Login, OptionalWorkloads, Service
 from faultlab_cli.commands.runs import (
     Client,
     Exclude,
@@ -74,37 +74,18 @@ def find(
         ),
     ] = True,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the plan, and run nothing.")] = False,
-    allow_data_loss: Annotated[
-        bool,
-        typer.Option(
-            "--allow-data-loss",
-            help="Also try faults that can destroy data, in all workloads that --protect does not name.",
-        ),
-    ] = False,
+    allow_data_loss: AllowDataLoss = False,
     protect: Annotated[
         list[str] | None,
         typer.Option(
             "--protect",
             metavar="WORKLOAD",
-            help="This workload has data that the lab cannot see: never restart it. May be repeated.",
+            help="Never restart this workload, even with --allow-data-loss or in a copy, and move no clock. "
+            "May be repeated.",
         ),
     ] = None,
-    disposable: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--disposable",
-            metavar="WORKLOAD",
-            help="This workload may lose its data, as a cache may: try all faults on it. May be repeated.",
-        ),
-    ] = None,
-    optional: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--optional",
-            metavar="WORKLOAD",
-            help="No request may fail while this dependency, such as a cache, is away. May be repeated.",
-        ),
-    ] = None,
+    disposable: Disposable = None,
+    optional: OptionalWorkloads = None,
     overrides: Overrides = None,
     without: Without = None,
     setup: Setup = None,

@@ -14,12 +14,10 @@ from faultlab_cli.discovery.service_ports import (
     Route,
     ServicePort,
     find_workloads_behind,
-    list_other_protocols,
     list_service_ports,
     parse_routes,
 )
 from faultlab_cli.discovery.settings import get_labels, parse_service_name
-from faultlab_cli.discovery.store_uses import assign_store_uses
 from faultlab_cli.discovery.workloads import (
     BUILT_IN_CONTROLLERS,
     Controller,
@@ -144,38 +142,28 @@ def build_inventory(namespace: Object, objects: Sequence[Object], forbidden: Seq
     routes: list[Route] = []
     for route_object in select_kinds(*ROUTE_KINDS):
         routes += parse_routes(route_object)
-
-    def link_workloads(workloads: Sequence[Workload]) -> Inventory:
-        services: dict[str, list[Workload]] = {}
-        entrances: list[ServicePort] = []
-        other_protocols: set[tuple[Workload, str, int]] = set()
-        for service in context.services:
-            if targets := find_workloads_behind(service, workloads):
-                services[service["metadata"]["name"]] = targets
-                entrances += list_service_ports(service, targets[0], routes)
-            for target in targets:
-                ports = list_other_protocols(service, target, routes)
-                other_protocols.update((target, service["metadata"]["name"], port) for port in ports)
-        return Inventory(
-            namespace=name,
-            labels=get_labels(namespace),
-            workloads=tuple(workloads),
-            service_ports=tuple(entrances),
-            services=services,
-            calls={
-                workload: _find_callees(workload, name, services)
-                for workload in workloads
-                if workload.purpose in ("service", "pooler")
-            },
-            off_limits=tuple(off_limits),
-            left_out=tuple(left_out),
-            network_policies=tuple(select_kinds("NetworkPolicy")),
-            lab_workloads=tuple(lab_workloads),
-            other_protocols=frozenset(other_protocols),
-        )
-
-    # A store's use shows only in the links to it, and finding the use reveals further links.
-    return link_workloads(assign_store_uses(link_workloads(workloads)))
+    services: dict[str, list[Workload]] = {}
+    entrances: list[ServicePort] = []
+    for service in context.services:
+        if targets := find_workloads_behind(service, workloads):
+            services[service["metadata"]["name"]] = targets
+            entrances += list_service_ports(service, targets[0], routes)
+    return Inventory(
+        namespace=name,
+        labels=get_labels(namespace),
+        workloads=tuple(workloads),
+        service_ports=tuple(entrances),
+        services=services,
+        calls={
+            workload: _find_callees(workload, name, services)
+            for workload in workloads
+            if workload.purpose in ("service", "pooler")
+        },
+        off_limits=tuple(off_limits),
+        left_out=tuple(left_out),
+        network_policies=tuple(select_kinds("NetworkPolicy")),
+        lab_workloads=tuple(lab_workloads),
+    )
 
 
 def _explain_left_out(source: Controller, namespace: str) -> str:

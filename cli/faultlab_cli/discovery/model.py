@@ -34,8 +34,6 @@ class Inventory:
     network_policies: tuple[Object, ...] = ()
     lab_workloads: tuple[Workload, ...] = ()
     """The workloads of the lab's own systems."""
-    other_protocols: frozenset[tuple[Workload, str, int]] = frozenset()
-    """Each workload with the Service and port that lead to it, where the protocol is not known to be HTTP."""
 
     @property
     def allows_faults(self) -> bool:
@@ -46,15 +44,10 @@ class Inventory:
         """Returns whether a Service leads to the workload."""
         return any(workload in workloads for workloads in self.services.values())
 
-    def find_not_http(self, loaded: tuple[str, int | None] | None) -> set[Workload]:
-        """Returns the workloads with a port that may not be HTTP. `loaded` is a Service's port that is."""
-        return {workload for workload, service, port in self.other_protocols if (service, port) != loaded}
-
     def is_worker(self, workload: Workload) -> bool:
-        """Returns whether the workload calls a broker, and has no port for requests."""
+        """Returns whether the workload calls another, and has no port for requests."""
         ports = [port for port in self.service_ports if port.workload is workload]
-        calls_broker = any(called.is_broker for called in self.calls.get(workload, ()))
-        return calls_broker and all(port.protocol == "metrics" for port in ports)
+        return bool(self.calls.get(workload)) and all(port.protocol == "metrics" for port in ports)
 
     def list_callers(self, workload: Workload) -> list[Workload]:
         """Returns the workloads that call the given workload directly."""

@@ -88,23 +88,13 @@ def describe_plan(inventory: Inventory, plan: Plan, file: Path, cluster_options:
     width = max(len(scenario["metadata"]["name"]) for scenario in plan.scenarios)
     for scenario in plan.scenarios:
         spec = scenario["spec"]
-        mark = "!" if scenario["metadata"]["name"] in plan.risks else " "
-        yield f"{mark} {scenario['metadata']['name']:{width}}  {spec['title']}. {spec['description']}"
+        yield f"  {scenario['metadata']['name']:{width}}  {spec['title']}. {spec['description']}"
         yield f"  {'':{width}}  Expects: {', '.join(map(_describe_expectation, spec['expect']))}."
     if plan.remarks:
         yield ""
     yield from (f"  Left out: {remark}." for remark in plan.remarks)
     yield f"\nWrote {file}. Nothing in the cluster was changed.\n\nNext:"
     steps = list(plan.prerequisites)
-    if plan.risks:
-        steps.append(
-            f"The scenarios marked with ! can destroy data ({', '.join(plan.risks)}), and "
-            "`faultlab run` does not ask. Delete them from the file unless you can lose that data."
-        )
-    if not inventory.allows_faults:
-        steps.append(
-            "Once faults are allowed, run `try` again: it then also looks for database files in the pods."
-        )
     options = cluster_options
     if plan.service_port is not None:
         default = "gets /" if plan.service_port.takes_http else "connects"
@@ -117,7 +107,7 @@ def describe_plan(inventory: Inventory, plan: Plan, file: Path, cluster_options:
     steps.append(f"The faults are real, so use a copy of production: {run}")
     steps.append(
         "Or let the lab run such faults by itself, and search for a failure: "
-        f"faultlab find {inventory.namespace}{options} (it takes --service and --login too)"
+        f"faultlab find {inventory.namespace}{options} (it takes --service, --login and --disposable too)"
     )
     yield from (f"  {number}. {step}" for number, step in enumerate(steps, 1))
 

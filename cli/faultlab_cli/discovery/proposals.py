@@ -1,7 +1,7 @@
 """Decides where the load goes and which pods belong to the system, and explains what is left out."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from typing import Final
@@ -11,7 +11,6 @@ from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
 from faultlab.text import join_names
 from faultlab_cli.discovery import vocabulary
 from faultlab_cli.discovery.data_safety import DataRule
-from faultlab_cli.discovery.data_search import DataSearch
 from faultlab_cli.discovery.documents import Document, build_scenario, number_duplicates
 from faultlab_cli.discovery.inventory import Inventory
 from faultlab_cli.discovery.replicas import derive_store_name, group_stores
@@ -29,10 +28,7 @@ _LOGIN: Final = re.compile(r"([^=]+)=([a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?)")
 _RECONNECT_EVERY: Final = "2s"
 """How often the load's users reconnect: several times within a fault."""
 _TOO_MANY_PODS: Final = f"does not fit: a system has at most {MAX_MEMBERS} pods"
-_NOT_UNDER_TEST: Final = {
-    "load generator": "makes load itself, and serves no users",
-    "tool": "monitors or administers the others, and serves no users",
-}
+_TOOL: Final = "monitors or administers the others, and serves no users"
 
 
 @dataclass
@@ -47,8 +43,6 @@ class Plan:
     """What is not tested, and why."""
     prerequisites: list[str] = field(default_factory=list)
     """What the user has to do before the scenarios can run."""
-    risks: dict[str, str] = field(default_factory=dict)
-    """A warning for each scenario that can destroy data, by the scenario's name."""
 
 
 def build_plan(
@@ -57,13 +51,15 @@ def build_plan(
     logins: Sequence[str] = (),
     *,
     watches_links: bool = False,
-    search: DataSearch | None = None,
+    optional: Collection[str] = (),
+    disposable: Collection[str] = (),
+    allows_data_loss: bool = False,
 ) -> Plan:
     """Proposes scenarios for the inventory. Raises CliError if there is nothing to test.
 
     `service` is NAME or NAME:PORT, and each of `logins` is STORE=SECRET. With `watches_links`, a workload
     belongs to the system even if no manifest links it to another, because a run will show what it calls.
-    Without `search`, only the manifests show which scenarios can destroy data.
+    The other arguments are the options of the same names.
     """
     secrets = _parse_logins(inventory, logins)
     plan = Plan(remarks=list(inventory.left_out))
@@ -73,14 +69,18 @@ def build_plan(
     elif stores := _find_stores_behind(port, inventory):
         _add_stores(plan, inventory, stores, secrets)
     else:
-        _add_service(plan, inventory, port, watches_links=watches_links)
+        _add_service(plan, inventory, port, optional, watches_links=watches_links)
     if not plan.scenarios:
         raise CliError(
             f"found nothing to test in namespace {inventory.namespace}: expected pods behind a Service for "
             "HTTP, or a Redis, etcd or PostgreSQL" + "".join(f"\n  {remark}" for remark in plan.remarks)
         )
     number_duplicates(plan.scenarios)
-    _mark_risks(plan, inventory, search)
+    front = plan.service_port.workload if plan.service_port else None
+    options = {"--disposable": disposable, "--optional": optional}
+    check_workload_names(plan.members, front, options, is_service=front is not None)
+    if not allows_data_loss:
+        _leave_out_restarts(plan, disposable)
     plan.prerequisites[:0] = _describe_consents(plan, inventory)
     if policies := _find_network_policies(plan.members, inventory):
         plan.prerequisites.append(
@@ -96,19 +96,42 @@ def build_plan(
     return plan
 
 
-def _mark_risks(plan: Plan, inventory: Inventory, search: DataSearch | None) -> None:
-    """Warns of each scenario that `find` would not run without permission, also in its description."""
-    port = plan.service_port
-    not_http = inventory.find_not_http((port.service, port.port) if port and port.takes_http else None)
-    for scenario in plan.scenarios:
+def check_workload_names(
+    members: Sequence[Workload],
+    front: Workload | None,
+    options: Mapping[str, Collection[str]],
+    *,
+    is_service: bool,
+) -> None:
+    """Raises CliError unless each option names members, and `--optional` only dependencies of the `front`."""
+    names = [member.name for member in members]
+    for option, chosen in options.items():
+        for name in chosen:
+            if name not in names:
+                raise CliError(
+                    f"{option} {name[:100]}: expected a workload ({', '.join(names) or 'there is none'})"
+                )
+            if option == "--optional" and (not is_service or (front and front.name == name)):
+                raise CliError(
+                    "--optional: expected a dependency of a service, and not what the load goes to"
+                )
+
+
+def _leave_out_restarts(plan: Plan, disposable: Collection[str]) -> None:
+    """Replaces each scenario that `find` would not run by a remark. Raises CliError if none is left."""
+    refusals = []
+    for scenario in list(plan.scenarios):
         spec = scenario["spec"]
         members = select_workloads(spec["systems"][0]["spec"]["selector"], plan.members)
-        rule = DataRule(members=members, is_store=port is None, not_http=not_http, search=search)
-        if (refusal := rule.find_refusal(spec["timeline"])) and refusal.workload:
-            reason = rule.assess(refusal.workload).hints[0].description
-            warning = f"It can destroy data of {refusal.workload.name}: {reason}."
-            plan.risks[scenario["metadata"]["name"]] = warning
-            spec["description"] = f"{spec['description'][:3000]} {warning[:1000]}"
+        # The manifests need not show every call, so any member may depend on a fault's target.
+        if refusal := DataRule(members=members, disposable=disposable).find_refusal(
+            spec["timeline"], members
+        ):
+            plan.scenarios.remove(scenario)
+            refusals.append(f"{scenario['metadata']['name']}, because {refusal}")
+    if not plan.scenarios:
+        raise CliError("\n  ".join(["every scenario needs your permission:", *refusals]))
+    plan.remarks += refusals
 
 
 def _find_network_policies(workloads: Sequence[Workload], inventory: Inventory) -> list[str]:
@@ -237,8 +260,8 @@ def _add_stores(
 
 def _explain_not_loaded(workload: Workload, inventory: Inventory) -> str:
     """Returns why no load reaches a workload, as a phrase that follows the workload's name."""
-    if workload.purpose in _NOT_UNDER_TEST:
-        return _NOT_UNDER_TEST[workload.purpose]
+    if workload.purpose == "tool":
+        return _TOOL
     if workload.purpose == "pooler":
         return "is a pooler: the load connects to the store's own pods"
     if workload.replicas > MAX_MEMBERS:
@@ -258,7 +281,9 @@ def _explain_not_loaded(workload: Workload, inventory: Inventory) -> str:
     )
 
 
-def _add_service(plan: Plan, inventory: Inventory, port: ServicePort, *, watches_links: bool) -> None:
+def _add_service(
+    plan: Plan, inventory: Inventory, port: ServicePort, optional: Collection[str], *, watches_links: bool
+) -> None:
     """Adds to the plan the members, scenarios, remarks and prerequisites for the service behind the port.
 
     Adds only remarks if the service has too many pods or its pods cannot be selected.
@@ -276,7 +301,7 @@ def _add_service(plan: Plan, inventory: Inventory, port: ServicePort, *, watches
         "speaks": "http" if port.takes_http else "tcp",
         "service": {"name": port.service, "port": port.port},
     }
-    experiments = ServiceExperiments(inventory, port, members)
+    experiments = ServiceExperiments(inventory, port, members, optional)
     plan.service_port = port
     plan.members = members
     for proposal in experiments.propose_all():
@@ -292,7 +317,7 @@ def _add_service(plan: Plan, inventory: Inventory, port: ServicePort, *, watches
         plan.remarks.append(
             f"{join_names(unserved)}: behind no Service, so a fault there would not show in requests"
         )
-    if brokers := [member.name for member in members if member.is_broker]:
+    if brokers := [member.name for member in members if member.may_be_broker]:
         plan.prerequisites.append(
             f"A job that passes through {join_names(brokers)} can be lost or done twice while every request "
             "succeeds. To see that, add an audit to the Locust file (docs/audits.md)."
@@ -319,7 +344,7 @@ def _choose_members(
     ):
         if workload is front:
             continue
-        if reason := _explain_not_member(workload, front, inventory, watches_links=watches_links):
+        if reason := _explain_not_member(workload, inventory, watches_links=watches_links):
             plan.remarks.append(f"{workload.title} {reason}")
         elif sum(member.replicas for member in (*members, workload)) > MAX_MEMBERS:
             plan.remarks.append(f"{workload.title} {_TOO_MANY_PODS}")
@@ -328,19 +353,13 @@ def _choose_members(
     return members
 
 
-def _explain_not_member(
-    workload: Workload, front: Workload, inventory: Inventory, *, watches_links: bool
-) -> str:
+def _explain_not_member(workload: Workload, inventory: Inventory, *, watches_links: bool) -> str:
     """Returns why the workload is left out of the system, as the end of a sentence; empty if it belongs."""
-    if workload.purpose in _NOT_UNDER_TEST:
-        return _NOT_UNDER_TEST[workload.purpose]
-    if workload.store or inventory.is_served(workload):
+    if workload.purpose == "tool":
+        return _TOOL
+    if watches_links or workload.store or inventory.is_served(workload) or inventory.is_worker(workload):
         return ""
-    called = inventory.calls.get(workload, ())
-    if front in called and not inventory.is_worker(workload):
-        return f"calls {front.name} and has no Service, like a load generator"
-    # A worker shares its stores with the service, so it is cut off from them too.
-    return "" if called or watches_links else "has no Service, so a fault there would not show in requests"
+    return "has no Service, so a fault there would not show in requests"
 
 
 def _keep_selectable(plan: Plan, inventory: Inventory, candidates: Sequence[Workload]) -> list[Workload]:

@@ -5,7 +5,7 @@ first: a fault that leaves the service broken spoils the runs after it.
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from faultlab.text import join_names
@@ -19,12 +19,10 @@ from faultlab_cli.discovery.settings import parse_service_name
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_operator.common.containers import MESH_SIDECARS
 from faultlab_operator.faults.roles import MAX_TARGETS
-from faultlab_operator.faults.shapes import SHAPES, Aim, Step
+from faultlab_operator.faults.shapes import NO_ERRORS, SHAPES, Aim, Step
 from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 
-_NO_ERRORS: Final = {"check": "errorRate", "atMost": "0", "during": "fault"}
 _FEW_ERRORS: Final = {"check": "errorRate", "atMost": "0.05", "during": "fault"}
-_CONTAINED: Final = {"check": "errorRate", "atMost": "0.5", "during": "fault"}
 _STAYS_FAST: Final = {"check": "p99", "atMost": "1s", "during": "fault"}
 _SOME_READY: Final = {"check": "readyEndpoints", "atLeast": "1", "during": "fault"}
 _RECOVERY_S: Final = 10
@@ -38,7 +36,7 @@ _UNPROBED_START_S: Final = 30
 _POD_START_S: Final = 60
 """The time allowed for a new pod to be scheduled, and to pull its image."""
 _MAX_PER_CATEGORY: Final = 2
-"""How many caches, databases, brokers, workers or optional features get the same experiment."""
+"""How many databases, brokers, workers or backends get the same experiment."""
 
 
 class Component(NamedTuple):
@@ -77,9 +75,12 @@ class ServiceExperiments:
     """Proposes the experiments for one service.
 
     `members` are the workloads of the system. The front is the workload behind the Service's `port`.
+    `optional` names those without which requests must succeed. They may need any other.
     """
 
-    def __init__(self, inventory: Inventory, port: ServicePort, members: Sequence[Workload]) -> None:
+    def __init__(
+        self, inventory: Inventory, port: ServicePort, members: Sequence[Workload], optional: Collection[str]
+    ) -> None:
         front = port.workload
         self._endpoints = port.endpoints
         self._inventory = inventory
@@ -97,25 +98,24 @@ class ServiceExperiments:
             (component for component in components if front in component.workloads), front_only
         )
         self._others = [component for component in components if component is not self._front]
+        self._optional = [
+            other for other in self._others if any(workload.name in optional for workload in other.workloads)
+        ]
 
     def propose_all(self) -> list[Proposal]:
         """Returns the experiments in the order in which they should run. Also fills `hit` and `remarks`."""
         optional, needed = self._split_optional_services()
         core = self._find_core_service(needed)
-        caches = self._list_stores("cache")
-        brokers = self._list_stores("broker")[:_MAX_PER_CATEGORY]
-        databases = self._list_stores("database")
-        # A Redis with sessions is fast and simple, so it does not take the place of a database's engine.
-        in_memory = [store for store in databases if store.first.store and store.first.store.is_in_memory]
-        engines = self._group_by_engine([store for store in databases if store not in in_memory])
+        stores = [other for other in self._others if other.first.store and other not in self._optional]
+        brokers = [store for store in stores if store.first.may_be_broker][:_MAX_PER_CATEGORY]
+        engines = self._group_by_engine([store for store in stores if not store.first.may_be_broker])
         remote = self._find_remote_service([service for service in needed if service not in core])
         silenced = [*brokers, *remote]
 
         proposals = [self._propose_slowdown(component) for component in self._choose_to_slow(core, engines)]
         proposals += self._propose_failed_calls([*needed, *optional])
         proposals.append(self._propose_starvation(needed, optional))
-        proposals += map(self._propose_cut_of_optional, caches[:_MAX_PER_CATEGORY])
-        proposals += map(self._propose_cut_of_optional, optional[:_MAX_PER_CATEGORY])
+        proposals += map(self._propose_cut_of_optional, self._optional)
         proposals += map(self._propose_cut_of_needed, silenced)
         proposals += self._propose_zone_cut(needs_stand_in=not silenced)
         proposals += self._propose_replacements()
@@ -125,18 +125,18 @@ class ServiceExperiments:
             proposals += self._propose_move(component)
         # The first database of an engine is slowed. Killing the second one covers two of them.
         killed = [of_engine[1] if len(of_engine) > 1 else of_engine[0] for of_engine in engines]
-        for component in (*brokers, *in_memory[:_MAX_PER_CATEGORY], *killed):
+        for component in (*brokers, *killed):
             proposals += self._propose_kill(component)
         return proposals
 
     def _split_optional_services(self) -> tuple[list[Component], list[Component]]:
-        """Returns the services that users can do without, judging by their names, and the others."""
+        """Returns the services that users can do without, and the others."""
         services = [
             other
             for other in self._others
             if other.first.purpose == "service" and not self._inventory.is_worker(other.first)
         ]
-        optional = [service for service in services if vocabulary.OPTIONAL.search(service.name)]
+        optional = [service for service in services if service in self._optional]
         return optional, [service for service in services if service not in optional]
 
     def _find_core_service(self, services: Sequence[Component]) -> list[Component]:
@@ -228,10 +228,6 @@ class ServiceExperiments:
             component.first.ready_after_s is not None,
         )
 
-    def _list_stores(self, use: str) -> list[Component]:
-        """Returns the components, other than the front, that are stores with the given use."""
-        return [other for other in self._others if other.first.store and other.first.store.use == use]
-
     @staticmethod
     def _group_by_engine(databases: Sequence[Component]) -> list[list[Component]]:
         """Returns the databases of the first few engines, a list for each engine.
@@ -244,12 +240,9 @@ class ServiceExperiments:
         return list(by_engine.values())[:_MAX_PER_CATEGORY]
 
     def _find_remote_service(self, services: Sequence[Component]) -> list[Component]:
-        """Returns at most one service that only some requests need: payment, or else the furthest from the
-        front.
-        """
-        payment = [service for service in services if vocabulary.PAYMENT.search(service.name)]
+        """Returns the service that is furthest from the front, unless the front calls it directly."""
         deep = [service for service in services if self._distances.get(service.first, 0) > 1]
-        return payment[:1] or sorted(deep, key=lambda service: -self._distances[service.first])[:1]
+        return sorted(deep, key=lambda service: -self._distances[service.first])[:1]
 
     def _propose(
         self,
@@ -376,36 +369,29 @@ class ServiceExperiments:
         return self._propose("starve", component, title, f"{why}; a busy node does this.", steps, *expect)
 
     def _propose_cut(self, component: Component, why: str, *expect: Document) -> Proposal:
-        """Returns an experiment that isolates the component with a NetworkPartition, adding expectations on
-        readiness and restarts to `expect`.
+        """Returns an experiment that isolates the component with a NetworkPartition, adding a bound on
+        restarts to `expect`.
         """
         shape = SHAPES["partition"]
         steps = shape.build(Aim(component.target, FAULT_S))
         # A service that is cut off may fail its own liveness probe. A store needs nobody else for that.
-        expect = (
-            *expect,
-            *self._expect_ready(),
-            _expect_restarts(0 if component.first.store else component.pods),
-        )
+        expect = (*expect, _expect_restarts(0 if component.first.store else component.pods))
         return self._propose("cut", component, shape.title.format(component.name), why, steps, *expect)
 
     def _propose_cut_of_optional(self, component: Component) -> Proposal:
         """Returns an experiment that isolates an optional component, and expects few errors and fast
         responses.
         """
-        reason = (
-            "A cache should be optional" if component.first.store else "By its name, users can do without it"
-        )
-        why = f"{reason}. Without a timeout, requests hang when it falls silent."
-        return self._propose_cut(component, why, _FEW_ERRORS, _STAYS_FAST)
+        why = "--optional names it. Without a timeout, requests hang when it falls silent."
+        return self._propose_cut(component, why, _FEW_ERRORS, _STAYS_FAST, *self._expect_ready())
 
     def _propose_cut_of_needed(self, component: Component) -> Proposal:
-        """Returns an experiment that isolates a required component. Requests may fail, but must not hang."""
+        """Returns an experiment that isolates a component which every request may need."""
         why = (
-            f"{self._describe_callers(component)}Requests that need it may fail, "
-            "but must not hang or take the rest along."
+            f"{self._describe_callers(component)}Requests may fail meanwhile, but must succeed again "
+            f"afterwards. If they should not need it, add --optional {component.first.name}."
         )
-        return self._propose_cut(component, why, _CONTAINED)
+        return self._propose_cut(component, why)
 
     def _propose_zone_cut(self, *, needs_stand_in: bool) -> Iterator[Proposal]:
         """Yields the cut of one zone. Without zones, one pod stands in for a zone if `needs_stand_in`.
@@ -486,7 +472,7 @@ class ServiceExperiments:
         """
         front = self._front.first
         steps = _build_replacement(action, target, front)
-        bound = _FEW_ERRORS if action == "evict" else _NO_ERRORS
+        bound = _FEW_ERRORS if action == "evict" else NO_ERRORS
         if action == "delete":
             ready = self._expect_ready(may_lose=1)
         elif action == "evict" and not front.has_budget:

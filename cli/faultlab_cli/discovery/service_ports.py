@@ -139,13 +139,6 @@ def list_service_ports(service: Object, workload: Workload, routes: Sequence[Rou
         yield ServicePort(name, number, workload, protocol, kind, route, endpoints, pod_port)
 
 
-def list_other_protocols(service: Object, workload: Workload, routes: Sequence[Route]) -> list[int]:
-    """Returns the Service's ports that are not known to speak HTTP. 0 stands for any that is not TCP."""
-    ports = list(list_service_ports(service, workload, routes))
-    not_tcp = [0] if len(ports) < len(service["spec"].get("ports") or ()) else []
-    return [port.port for port in ports if port.protocol not in ("HTTP", "metrics")] + not_tcp
-
-
 def list_probe_paths(port: ServicePort) -> list[str]:
     """Returns the paths that HTTP probes get from this port, including URLs in a probe's command."""
     target = _find_container_port({"port": port.pod_port or port.port}, port.workload)

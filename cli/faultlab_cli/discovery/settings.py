@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from faultlab_operator.common.containers import list_containers
 
@@ -19,26 +19,6 @@ _ADDRESS: Final = re.compile(
 _HOST_VARIABLE: Final = re.compile(r"(HOST|HOSTNAME|ADDR|ADDRESS|URL|URI|SERVER|SERVICE|ENDPOINT|BROKER)S?$")
 _CALLER_VARIABLE: Final = re.compile("CORS|ORIGIN|REDIRECT|PUBLIC|ALLOWED|NO_PROXY")
 """Variables in which a backend names its own callers."""
-_OPTION: Final = re.compile(r"(?<!\S)--?(?:D(?=[a-z]))?([a-zA-Z][-\w.]{0,100})[= ][\"']?([^-\s\"'][^\s\"']*)")
-_ASSIGNMENT: Final = re.compile(
-    r"^[ \t]*(?:export )?[\"']?([a-zA-Z][-\w.]{0,100})[\"']?[ \t]*[=:][ \t]*[\"']?([^\s\"']+)", re.MULTILINE
-)
-_REFERENCE: Final = re.compile(r"\$[({]?(\w+)[)}]?")
-
-
-class Setting(NamedTuple):
-    """A variable, an option on a command line, or an assignment in a mounted file."""
-
-    name: str
-    """The setting's name in lower case, followed by the Secret's key if its value is in a Secret."""
-    value: str | None
-    """None if it is in a Secret."""
-
-    @property
-    def hosts(self) -> set[str]:
-        """What may be host names in the value: those of its addresses, or the value itself."""
-        value = self.value or ""
-        return _find_addressed_hosts(value) or set(re.findall(f"^{_HOST}$", value))
 
 
 def get_labels(obj: Object) -> Mapping[str, str]:
@@ -134,23 +114,3 @@ def parse_service_name(host: str, namespace: str) -> str | None:
         labels.pop()
     is_pod = len(labels) == 2 and re.search(r"-\d+$", labels[0])
     return labels[-1] if len(labels) == 1 or is_pod else None
-
-
-def list_settings(pod: Object, files: str) -> Iterator[Setting]:
-    """Yields the settings of the pod's containers, and those in the text `files`."""
-    for container in list_containers(pod):
-        variables = get_variables(container)
-        # A later variable replaces an earlier one of its name, as `env` does with `envFrom`.
-        for name, variable in {variable["name"]: variable for variable in container.get("env") or ()}.items():
-            if secret := (variable.get("valueFrom") or {}).get("secretKeyRef"):
-                yield Setting(f"{name}.{secret.get('key', '')}".lower(), None)
-            else:
-                yield Setting(name.lower(), _expand_variables(variables[name], variables))
-        for name, value in _OPTION.findall(format_command_line(container)):
-            yield Setting(name.lower(), _expand_variables(value, variables))
-    yield from (Setting(name.lower(), value) for name, value in _ASSIGNMENT.findall(files))
-
-
-def _expand_variables(text: str, variables: Mapping[str, str]) -> str:
-    """Replaces references such as `$(NAME)` by the variables' values, as far as those are known."""
-    return _REFERENCE.sub(lambda reference: variables.get(reference[1]) or reference[0], text)

@@ -25,21 +25,19 @@ from faultlab_operator.common.containers import (
 )
 
 Object = Mapping[str, Any]
-Use = Literal["cache", "database", "broker"]
+Family = Literal["inMemory", "database", "broker"]
 
 
 class Store(NamedTuple):
     """A kind of store that the lab can recognise, such as Redis."""
 
     title: str
-    use: Use
-    """What it seems to be used for. That decides what `try` expects, and never what is safe."""
+    family: Family
+    """Only the user knows whether an in-memory store is a cache, a broker or the only copy of its data."""
     port: int
     """The default port for clients."""
     speaks: str | None = None
     """The protocol in which the lab can load and judge the store directly, if any."""
-    is_in_memory: bool = False
-    """Whether it is the kind of store that serves as a cache, whatever its use is here."""
 
 
 class Server(NamedTuple):
@@ -68,15 +66,15 @@ class _Patterns(NamedTuple):
 
 _KAFKA: Final = Store("Kafka", "broker", 9092)
 _STORES: Final = {
-    Store("Redis", "cache", 6379, "redis", is_in_memory=True): _Patterns(
+    Store("Redis", "inMemory", 6379, "redis"): _Patterns(
         r"redis(mod|-cluster|-stack(-server)?)?|(gb-)?redis-?(slave|follower)",
         "redis(-stack)?-server",
         "REDIS_(REPLICATION_MODE|AOF_ENABLED)",
     ),
-    Store("Valkey", "cache", 6379, "redis", is_in_memory=True): _Patterns(
+    Store("Valkey", "inMemory", 6379, "redis"): _Patterns(
         "valkey(-cluster)?", "valkey-server", "VALKEY_(REPLICATION_MODE|AOF_ENABLED)"
     ),
-    Store("Memcached", "cache", 11211, is_in_memory=True): _Patterns("memcached", "memcached"),
+    Store("Memcached", "inMemory", 11211): _Patterns("memcached", "memcached"),
     Store("PostgreSQL", "database", 5432, "postgres"): _Patterns(
         r"postgres|postgresql(-repmgr)?|postgis|pgvector|timescaledb(-ha)?|crunchy-postgres|spilo(-\d+)?",
         "postgres|patroni",
@@ -148,12 +146,6 @@ def find_server(template: Object, services: Sequence[Object], files: str = "") -
     has_rival = any(rank_server(server) == rank_server(best) for server in served if server is not best)
     is_evident = has_the_port if ports else runs_it or declares_it
     return best._replace(is_guess=has_rival or not is_evident)
-
-
-def identify_container(container: Object, programs: Sequence[str] = ()) -> list[Store]:
-    """Returns the stores in any container, also a sidecar: by its spec, and by its running programs."""
-    running = [] if is_store_helper(container) else [_match_store("program", [name]) for name in programs]
-    return list(filter(None, [_identify_store(container, list_declared_ports(container)), *running]))
 
 
 def is_store_helper(container: Object) -> bool:

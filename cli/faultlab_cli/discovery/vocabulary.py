@@ -15,33 +15,13 @@ def _compile_words(pattern: str) -> re.Pattern[str]:
     return re.compile(rf"(?:^|[-_.])(?:{pattern})(?:service|svc)?(?:$|[-_.])")
 
 
-LOAD_GENERATOR: Final = _compile_words(
-    "load-?(gen|generator|test|tester)|traffic-?gen(erator)?|locust|k6|jmeter|gatling|vegeta|fortio|wrk2?"
-)
 TOOL: Final = re.compile(
     r"(exporter|-operator|-sentinel)$|^(prometheus|alertmanager|grafana|loki|jaeger|all-in-one|zipkin|kibana"
     r"|opentelemetry-collector(-contrib)?|pgadmin4?|adminer|phpmyadmin|mongo-express|redis-commander"
-    r"|redisinsight|kafka-ui|kafdrop|akhq|mailhog|mailpit)$"
+    r"|redisinsight|kafka-ui|kafdrop|akhq|mailhog|mailpit|locust)$"
 )
 """Monitoring and administration, by the image or the container: they have a Service, and yet no users."""
 FRONT: Final = _compile_words("front(end)?|web(app|site)?|www|ui|gateway|edge|nginx")
-OPTIONAL: Final = _compile_words(
-    "ads?|recommend(er|ations?)|suggestions?|reviews?|ratings?|analytics|e?mail(er)?|notif(ier|ications?)"
-)
-"""Features without which a product still does its work."""
-PAYMENT: Final = _compile_words("payments?|billing")
-CACHE: Final = _compile_words("cach(es?|ing)|memcached")
-STATE: Final = _compile_words("sessions?|carts?|baskets?|locks?|state|result[-_.]backend")
-"""Data of which a store has the only copy."""
-DATABASE: Final = _compile_words("db|store")
-_REDIS_QUEUES: Final = "sidekiq|resque|rq|rqworker|arq|huey|bull(mq)?|asynq|horizon"
-_OTHER_QUEUES: Final = "celery|celeryworker|dramatiq|rundramatiq|taskiq"
-QUEUE: Final = _compile_words(f"queues?|jobs?|broker|messenger|{_REDIS_QUEUES}|{_OTHER_QUEUES}")
-REDIS_QUEUE_LIBRARY: Final = _compile_words(_REDIS_QUEUES)
-"""Libraries for background jobs that work only with Redis."""
-QUEUE_LIBRARY: Final = _compile_words(f"{_OTHER_QUEUES}|queue-(work|listen)|messenger-consume")
-"""Libraries and commands for background jobs that work with several brokers."""
-WORKER: Final = _compile_words("workers?|consumers?")
 NOT_WORKER: Final = _compile_words("(celery)?beat|(rq)?scheduler|cron|flower|dashboard")
 """What runs beside the workers of a queue, but takes no jobs."""
 

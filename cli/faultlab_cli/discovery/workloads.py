@@ -10,10 +10,8 @@ from faultlab_cli.discovery import vocabulary
 from faultlab_cli.discovery.logins import CNPG_CLUSTER, Login, detect_cloudnativepg_login, detect_login
 from faultlab_cli.discovery.settings import (
     ConfigMaps,
-    Setting,
     find_named_hosts,
     get_labels,
-    list_settings,
     read_mounted_text,
     resolve_config_maps,
 )
@@ -24,12 +22,13 @@ from faultlab_operator.common.containers import (
     find_unambiguous_container,
     get_container_spec,
     list_container_names,
+    list_containers,
 )
 from faultlab_operator.systems.existing.resource import PodSelector
 from faultlab_operator.systems.existing.selection import find_workload, is_serving, matches_selector
 
 Object = Mapping[str, Any]
-Purpose = Literal["service", "store", "pooler", "tool", "load generator"]
+Purpose = Literal["service", "store", "pooler", "tool"]
 
 BUILT_IN_CONTROLLERS: Final = ("Deployment", "StatefulSet", "DaemonSet")
 """The controllers whose templates are read. All others are known by their pods."""
@@ -65,8 +64,7 @@ class Workload:
     server: Server | None
     login: Login
     hosts: frozenset[str]
-    """The hosts that the workload's settings name, and the Services of the stores that they imply."""
-    settings: tuple[Setting, ...] = field(repr=False)
+    """The hosts that the workload's settings name."""
     cores: float
     """The CPU that the serving container requests, summed over all pods."""
     zones: frozenset[str]
@@ -90,9 +88,15 @@ class Workload:
         return self.server.store if self.server else None
 
     @property
-    def is_broker(self) -> bool:
-        """Whether the pods run a store that passes on messages or jobs."""
-        return self.store is not None and self.store.use == "broker"
+    def may_be_broker(self) -> bool:
+        """Whether the pods run a store that can pass on messages or jobs."""
+        return self.store is not None and self.store.family != "database"
+
+    @property
+    def has_liveness_probe(self) -> bool:
+        """Whether the kubelet restarts one of its containers if that stops answering."""
+        containers = chain.from_iterable(map(list_containers, self.pods))
+        return any(container.get("livenessProbe") for container in containers)
 
     @property
     def title(self) -> str:
@@ -207,11 +211,10 @@ def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
         containers=tuple(dict.fromkeys(chain.from_iterable(map(list_container_names, pods)))),
         container=evident if evident == container["name"] else None,
         image=container.get("image", ""),
-        purpose="store" if server else _guess_purpose(controller.name, container),
+        purpose="store" if server else _guess_purpose(container),
         server=server,
         login=_detect_login(controller, related, server, container, files),
         hosts=find_named_hosts(pod, files),
-        settings=tuple(list_settings(pod, files)),
         cores=controller.replicas * _get_requested_cores(container),
         zones=_find_zones(controller.pods, related),
         ready_after_s=_estimate_readiness_delay_s(container),
@@ -262,12 +265,8 @@ def _has_volume(controller_spec: Object, pods: Sequence[Object]) -> bool:
     return False
 
 
-def _guess_purpose(name: str, container: Object) -> Purpose:
-    """Classifies a workload that is not a store as a load generator, tool, pooler or service."""
-    if vocabulary.LOAD_GENERATOR.search(name) or vocabulary.matches_name(
-        vocabulary.LOAD_GENERATOR, container
-    ):
-        return "load generator"
+def _guess_purpose(container: Object) -> Purpose:
+    """Classifies a workload that is not a store as a tool, pooler or service."""
     if is_store_helper(container) or vocabulary.matches_name(vocabulary.TOOL, container):
         return "tool"
     return "pooler" if vocabulary.is_pooler(container) else "service"

@@ -18,7 +18,7 @@ from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
-from faultlab_cli.discovery.data_search import connect_data_search
+from faultlab_cli.discovery.proposals import check_workload_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.find.continuation import (
     compute_fingerprints,
@@ -122,9 +122,6 @@ class FindCommand:
                 self._name_workloads(found), is_copy=self.is_copy, start_afresh=self.start_afresh
             )
             allows_faults = subject.inventory is None or subject.inventory.allows_faults
-            if allows_faults:
-                operator = OperatorPod(kube, self.target.lab_namespace)
-                subject = replace(subject, search=connect_data_search(operator, subject.namespace))
             load_plan = []
             if generator := self._create_generator(kube, subject):
                 load_plan = generator.plan(self.openapi, may_connect=allows_faults)
@@ -228,21 +225,9 @@ class FindCommand:
 
     def _name_workloads(self, subject: Subject) -> Subject:
         """Returns the subject with the workloads that options name. Raises CliError."""
-        names = [member.name for member in subject.build_data_rule().members]
-        for option, chosen in (
-            ("--protect", self.protected),
-            ("--disposable", self.disposable),
-            ("--optional", self.optional),
-        ):
-            for name in chosen:
-                if name not in names:
-                    raise CliError(
-                        f"{option} {name[:100]}: expected a workload ({', '.join(names) or 'there is none'})"
-                    )
-        if self.optional and (
-            not subject.is_service or (subject.front and subject.front.name in self.optional)
-        ):
-            raise CliError("--optional: expected a dependency of a service, and not what the load goes to")
+        options = {"--protect": self.protected, "--disposable": self.disposable, "--optional": self.optional}
+        members = subject.build_data_rule().members
+        check_workload_names(members, subject.front, options, is_service=subject.is_service)
         return replace(subject, protected=self.protected, disposable=self.disposable, optional=self.optional)
 
     def _parse_budget(self) -> float | None:

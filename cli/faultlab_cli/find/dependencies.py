@@ -15,8 +15,8 @@ def describe_dependencies(subject: Subject, results: Results) -> Iterator[str]:
     It proposes that option for an in-memory store that fails reads, if the caller also uses a database.
     """
     stores = {member.name: member.store for member in subject.members if member.store}
-    caches = {name for name, store in stores.items() if store.is_in_memory}
-    databases = {name for name, store in stores.items() if store.use == "database"} - caches
+    caches = {name for name, store in stores.items() if store.family == "inMemory"}
+    databases = {name for name, store in stores.items() if store.family == "database"}
     for link in results.links:
         failed: set[str] = set()
         for result in results.experiments:

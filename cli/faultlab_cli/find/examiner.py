@@ -81,12 +81,10 @@ class Examiner:
         if not self._session.fits(trial):
             return
         self._repairs.restore()
-        # An earlier run may have left new data.
-        refusal = experiment.refusal or experiment.find_refusal(self._session.data_rule)
-        if reason := refusal or self.explain_skip(experiment):
+        if reason := experiment.refusal or self.explain_skip(experiment):
             if result.outcome == "notTried":
                 result.reason = reason
-                result.permitted = not refusal
+                result.permitted = not experiment.refusal
         elif self._session.fits(trial):
             self._run(experiment, trial, full)
 

@@ -8,7 +8,7 @@ from typing import Final
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
 from faultlab_cli.discovery.workloads import Workload
-from faultlab_cli.find.results import PAIR, WRITTEN, ExperimentResult
+from faultlab_cli.find.results import PAIR, ExperimentResult
 from faultlab_cli.find.timelines import START_S, Entry, append_timeline, build_timeline, get_length_s
 from faultlab_operator.faults.shapes import CATCH_UP_S, SECOND_FAULT_DELAY_S, Aim, Shape
 
@@ -71,10 +71,7 @@ class Experiment:
 
     def find_refusal(self, rule: DataRule, timeline: Sequence[Entry] | None = None) -> str:
         """Returns why the rule does not permit the faults, or a `timeline` made of them; empty if it does."""
-        refusal = rule.find_refusal(
-            timeline or self.timeline, is_written=self.shape is WRITTEN, dependents=self.dependents
-        )
-        return refusal.describe() if refusal else ""
+        return rule.find_refusal(timeline or self.timeline, self.dependents)
 
     def to_result(self) -> ExperimentResult:
         """Returns the experiment's entry in the results, before it has been tried."""

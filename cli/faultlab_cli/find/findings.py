@@ -6,6 +6,7 @@ from typing import Final
 from faultlab.sim.shrink import shrink_list
 from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.explanations import explain
+from faultlab_cli.find.lost_data import explain_lost_data
 from faultlab_cli.find.observations import Observation, Violation
 from faultlab_cli.find.repairs import Repairs
 from faultlab_cli.find.results import PAIR, ExperimentResult, Finding, Results
@@ -131,7 +132,10 @@ class Findings:
         finding = known.finding
         known.source = failure
         known.experiment = experiment
-        finding.rule, finding.remedy = explain(experiment, trial, observation, known.violation)
+        explanation = explain(experiment, trial, observation, known.violation)
+        if self._subject.is_copy and known.violation.is_proof:
+            explanation = explain_lost_data(self._subject, failure, explanation)
+        finding.rule, finding.remedy = explanation
         finding.minimal = len(trial.timeline) <= 1
         finding.confirmed_after_s = None
         self._adopt(known, failure._replace(trial=trial.keep_only(known.violation, observation.violations)))

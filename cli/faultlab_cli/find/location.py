@@ -42,7 +42,8 @@ def discover_subject(
     It only reads from the cluster. Raises CliError.
     """
     inventory = read_inventory(kube, namespace, has_one_user=has_one_user)
-    plan = build_plan(inventory, service, logins, watches_links=True)
+    # Only the proposals' system and load are used, and none of their faults.
+    plan = build_plan(inventory, service, logins, watches_links=True, allows_data_loss=True)
     proposed = plan.scenarios[0]["spec"]
     load = {key: value for key, value in proposed["load"].items() if key != "reconnectEvery"}
     spec = {"systems": proposed["systems"], "load": load}

@@ -131,8 +131,6 @@ class Observation:
     failed_endpoints: Sequence[str] = ()
     """The endpoints of which the run's fault made more than a stray request fail."""
     growths: Sequence[Growth] = ()
-    not_http: Collection[str] = ()
-    """The workloads that got work on a port from which they sent no HTTP response."""
     undecided_checks: Sequence[str] = ()
     """The checks that were broken, but for which something else than the fault may be to blame."""
     open_checks: Sequence[CheckRecord] = ()
@@ -212,11 +210,6 @@ def observe(
         unaffected_endpoints=unaffected_endpoints,
         failed_endpoints=failed_endpoints,
         growths=_find_growths(run),
-        not_http={
-            record.workloads.get(link.callee, link.callee)
-            for link in record.links or ()
-            if link.carries_work and not link.is_http
-        },
         undecided_checks=[
             check.name
             for check in verdict.checks

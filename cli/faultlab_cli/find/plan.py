@@ -1,12 +1,10 @@
-"""Says where a search's load goes, which faults it may try, why these lose no data, and what it misses."""
+"""Says where a search's load goes, which faults it may try, what it may restart, and what it misses."""
 
 import math
 from collections.abc import Iterator, Sequence
 
 from faultlab.text import format_count, join_names
 from faultlab_cli.discovery.data_safety import DataRule
-from faultlab_cli.discovery.harms import Harm
-from faultlab_cli.discovery.workloads import Workload
 from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.observations import Observation
 from faultlab_cli.find.results import ExperimentResult
@@ -68,13 +66,7 @@ def describe_plan(
             yield "  If a fault leaves it broken, start it afresh, with empty volumes."
         elif restartable := subject.list_restartable(rule):
             yield f"  If a fault leaves it broken, restart {join_names(restartable)} as needed."
-        yield "Data:"
-        yield from (f"  {member.name} {_describe_data(member, rule)}." for member in rule.members)
-        if rule.search is None:
-            yield "  That is by the manifests. Once faults are allowed, the containers are searched too."
-        files = "in logs and caches" if subject.is_copy else "in plain files in /tmp or outside a volume"
-        yield f"  Data in an HTTP service's memory, or {files},"
-        yield "  cannot be seen. If a workload has such data, name it with --protect."
+        yield from _describe_permissions(rule)
     refused = [experiment.to_result() for experiment in experiments if experiment.refusal]
     yield from describe_skipped("Not planned", refused)
     yield from subject.source.notes
@@ -131,28 +123,14 @@ def _describe_load(subject: Subject, generated_load: Sequence[str]) -> str:
     return f"The load goes to {place}. {effect}."
 
 
-def _describe_data(workload: Workload, rule: DataRule) -> str:
-    """Returns whether the workload may be restarted and why, as the rest of a sentence about it."""
-    hints, permission = rule.assess(workload)
-    seen = hints[0].description if hints else ""
-    if permission == "created":
-        return "may be restarted: find creates it"
-    if permission == "withheld":
-        return "is not restarted: --protect names it"
-    if permission == "granted":
-        return f"may be restarted, and may lose its data, as you have permitted{f' ({seen})' if seen else ''}"
-    if not hints:
-        files = " and no database file" if rule.search else ""
-        return f"may be restarted: it runs no store, and has no volume for data{files}"
-    if rule.permits(workload, Harm.REPLACEMENT):
-        return f"may be restarted, because all its data is on claims: {seen}"
-    if rule.permits(workload, Harm.KILL):
-        return f"may be killed, which its data outlasts, but its pods are not replaced: {seen}"
-    if rule.is_copy:
-        return f"is restarted by no fault: {seen}"
-    if hints[0].cause == "unsearched":
-        return f"is not restarted, unless a later search shows that it is safe: {seen}"
-    return f"is not restarted, because it may lose data: {seen}"
+def _describe_permissions(rule: DataRule) -> Iterator[str]:
+    """Yields which workloads may be restarted, and the options that would permit the others."""
+    if permitted := [member.name for member in rule.members if rule.may_restart(member)]:
+        yield f"It may restart {join_names(permitted)}, which may lose data."
+    if spared := [member.name for member in rule.members if not rule.may_restart(member)]:
+        yield f"It does not restart {join_names(spared)}."
+    if options := [f"--disposable {name}" for name in spared if name not in rule.protected]:
+        yield f"  Add those that have no data, or may lose it: {' '.join(options)}"
 
 
 def describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str]:

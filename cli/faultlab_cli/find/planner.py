@@ -8,7 +8,6 @@ from typing import Final, NamedTuple
 
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.documents import choose_container
-from faultlab_cli.discovery.harms import list_liveness_probes
 from faultlab_cli.discovery.storage import list_data_mounts
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_cli.find.experiments import (
@@ -60,7 +59,7 @@ def list_experiments(
 
     `control` is the run without faults. Without it, the list assumes what the manifests suggest.
     """
-    rule = subject.build_data_rule(control.not_http if control else (), allows_data_loss=allows_data_loss)
+    rule = subject.build_data_rule(allows_data_loss=allows_data_loss)
     if subject.is_lock_comparison:
         experiments = list_lock_experiments(subject)
         shapes: Sequence[Shape] = [experiment.shape for experiment in experiments]
@@ -128,7 +127,7 @@ def _wrap_timeline(subject: Subject, timeline: Sequence[Entry]) -> Experiment:
         "the scenario",
         f"Run the scenario's own timeline ({', '.join(kinds)})",
         timeline,
-        restarts=len(timeline) * any(map(list_liveness_probes, subject.members)),
+        restarts=len(timeline) * any(member.has_liveness_probe for member in subject.members),
         reconnects=False,
         deposes_leader=True,
         dependents=subject.members,
@@ -151,7 +150,7 @@ def _list_for_store(subject: Subject, control: Observation | None) -> Iterator[E
     needed_s = OPERATIONS_MARGIN * control.seconds_per_fault if control else 0
     short_s = min(MAX_FAULT_S, max(FAULT_S, math.ceil(needed_s)))
     container = choose_container(subject.members)
-    has_liveness_probe = any(map(list_liveness_probes, subject.members))
+    has_liveness_probe = any(member.has_liveness_probe for member in subject.members)
     for shape in STORE_SHAPES:
         if shape.partitions and members == 1:
             continue
@@ -177,5 +176,5 @@ def _find_data_path(members: Sequence[Workload]) -> str | None:
     """Returns the folder with the members' data, or None unless all have the same single data volume."""
     paths: set[str] = set()
     for member in members:
-        paths.update(mount.path for mount in list_data_mounts(member, member.pods[-1]))
+        paths.update(mount.path for mount in list_data_mounts(member))
     return paths.pop() if len(paths) == 1 else None

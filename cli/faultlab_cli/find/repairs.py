@@ -89,13 +89,11 @@ class Repairs:
     def repeat(self, experiment: Experiment, trial: Trial, label: str, purpose: str) -> Run | None:
         """Restores the subject, and runs a trial of an experiment that has run before.
 
-        Returns None if it lacks the time, or if a copy has since written a file that forbids it.
+        Returns None if it lacks the time.
         """
         if not self._session.fits(trial):
             return None
         self.restore()
-        if self._subject.is_copy and experiment.find_refusal(self._session.data_rule, trial.timeline):
-            return None
         if not self._session.fits(trial):
             return None
         return self._session.apply(experiment, trial, label, purpose)

@@ -7,10 +7,10 @@ from typing import Final
 
 from faultlab.text import join_names
 from faultlab_cli.cluster.kube import Document
-from faultlab_cli.discovery.data_safety import DataRule, Refusal
+from faultlab_cli.discovery.data_safety import DataRule
 from faultlab_cli.discovery.documents import choose_container
-from faultlab_cli.discovery.harms import Harm, list_liveness_probes
 from faultlab_cli.discovery.selectors import build_target
+from faultlab_cli.discovery.storage import list_data_mounts
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_cli.find.experiments import (
     FAULT_S,
@@ -161,9 +161,9 @@ class ServicePlanner:
                     bounds=shape.bounds,
                     dependents=self._find_dependents(caller),
                 )
-        may_be_broker = callee.store is not None and callee.store.use != "database"
         # A broker without a volume is not meant to keep its messages.
-        if self._is_worker(caller) and may_be_broker and callee.has_volume and callee.restarts_containers:
+        keeps_messages = callee.may_be_broker and callee.has_volume
+        if self._is_worker(caller) and keeps_messages and callee.restarts_containers:
             title = f"Kill {callee.name} while {caller.name} is paused, and messages wait"
             backlog = replace(aim, container=choose_container([callee]))
             yield replace(
@@ -171,7 +171,7 @@ class ServicePlanner:
                 target=name,
                 title=title,
                 killed=(callee.name,),
-                restarts=caller.replicas * bool(list_liveness_probes(caller)),
+                restarts=caller.replicas * caller.has_liveness_probe,
                 start_s=_get_start_s(callee),
             )
         if caller.kind != "Pod":
@@ -188,7 +188,7 @@ class ServicePlanner:
 
     def _build_outage(self, shape: Shape, dependency: Workload, aim: Aim) -> Experiment:
         """Returns an experiment that kills all pods of a dependency, or cuts them off to spare their data."""
-        kills = dependency.restarts_containers and self._rule.permits(dependency, Harm.KILL)
+        kills = dependency.restarts_containers and self._rule.may_restart(dependency)
         all_pods = {**aim.target, "mode": "all"}
         aim = replace(aim, target=all_pods, container=choose_container([dependency]), keeps_running=not kills)
         return replace(
@@ -220,7 +220,7 @@ class ServicePlanner:
         aim, phrase = self._aim_at_one_pod(workload, self._fault_s)
         is_front = workload is self._subject.front
         start_s = _get_start_s(workload)
-        may_restart = bool(list_liveness_probes(workload))
+        may_restart = workload.has_liveness_probe
         if workload.restarts_containers:
             kill = self._build_on(workload, SHAPES["kill"], aim, phrase)
             if self._has_audit and self._is_worker(workload) and not may_restart:
@@ -274,14 +274,13 @@ class ServicePlanner:
     def _spare_audit(self, workload: Workload) -> str:
         """Returns why a pod that `find` has created is not replaced; empty if it may be.
 
-        An audit would find the data gone, and no repair of the program could prevent that.
+        A copy often has an `emptyDir`, or a store without a volume, where production has a claim. An audit
+        would find that data gone, and no repair of the program could prevent it.
         """
-        rule = self._rule
-        if not self._has_audit or workload not in rule.created:
-            return ""
-        as_if_existing = replace(rule, created=(), search=None)
-        return (
-            ""
-            if as_if_existing.permits(workload, Harm.REPLACEMENT)
-            else Refusal(workload, Harm.REPLACEMENT).describe()
-        )
+        if workload.store:
+            is_transient = not workload.has_volume
+        else:
+            is_transient = not all(mount.outlasts_pod for mount in list_data_mounts(workload))
+        if self._has_audit and is_transient and workload in self._rule.created:
+            return replace(self._rule, created=()).explain_refusal([workload])
+        return ""

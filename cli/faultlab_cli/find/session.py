@@ -131,9 +131,8 @@ class Session:
 
     @property
     def data_rule(self) -> DataRule:
-        """The rule for what may be done to the subject, with the protocols that the first run has shown."""
-        not_http = self.control.not_http if self.control else ()
-        return self._subject.build_data_rule(not_http, allows_data_loss=self._allows_data_loss)
+        """The rule for what may be done to the subject."""
+        return self._subject.build_data_rule(allows_data_loss=self._allows_data_loss)
 
     @property
     def last_screened(self) -> Experiment | None:
@@ -152,7 +151,7 @@ class Session:
     def apply(self, experiment: Experiment, trial: Trial, label: str, purpose: str = "") -> Run:
         """Runs an experiment's trial on a subject that has been restored. Raises OutOfTime or Stopped."""
         assert self.health == "healthy"
-        # Every fault passes here, also when it is repeated or shrunk, and data may have appeared by then.
+        # Every fault passes here, also when it is repeated or shrunk.
         if refusal := experiment.find_refusal(self.data_rule, trial.timeline):
             raise Stopped(f'"{trial.title}" was not run, because {refusal}')
         delay_s = self.get_backoff_s(experiment)
@@ -166,11 +165,8 @@ class Session:
             self.last_target = "" if experiment.is_on_link else experiment.component
         observation = self._run(patient, label, purpose, self.get_time_left_s())
         if is_lasting:
-            earlier = self._restarts
             self._restarts = self._runner.count_recent_restarts()
             self.health = _assess_health(patient, observation)
-            restarted = [name for name, count in self._restarts.items() if count > earlier.get(name, 0)]
-            observation = self._omit_lost_container_files(observation, restarted)
         self._latest = Run(experiment, trial, observation)
         self.history.append(self._latest)
         return self._latest
@@ -185,8 +181,6 @@ class Session:
             self._subject.source.applied, f"find-{self._results.name}", self.control_s
         )
         observation = self._runner.run(scenario, label, limit_s)
-        if self._subject.search:
-            self._subject.search.expire()
         if observation is None:
             self.show(f"Abandoned at the end of the budget: {purpose or trial.title}")
             raise OutOfTime
@@ -195,25 +189,6 @@ class Session:
         self._results.exception = self._results.exception or observation.exception
         self.save()
         self._recorder.show_run(purpose or trial.title, observation)
-        return observation
-
-    def _omit_lost_container_files(self, observation: Observation, restarted: Collection[str]) -> Observation:
-        """Returns the observation without its lost data, if a crash took files that Docker would keep."""
-        has_crashed = any(violation.check == RESTARTS for violation in observation.violations)
-        if has_crashed and observation.proofs:
-            for member in self._subject.members:
-                may_lose_data = self._allows_data_loss or member.name in self._subject.disposable
-                if (
-                    member.name in restarted
-                    and not may_lose_data
-                    and self.data_rule.find_container_file(member)
-                ):
-                    self._results.add_note(
-                        f"Data that was lost in a crash is no finding, because {member.name} writes files "
-                        "that only Docker keeps in a restart."
-                    )
-                    others = [violation for violation in observation.violations if not violation.is_proof]
-                    return replace(observation, violations=others)
         return observation
 
     def replace_subject(self, subject: Subject) -> None:

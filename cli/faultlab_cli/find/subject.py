@@ -1,6 +1,6 @@
 """What `find` tests: the Scenario that every run starts from, and the workloads behind it."""
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -9,8 +9,7 @@ from faultlab.contract.replacement import CONSENT_LABEL
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
-from faultlab_cli.discovery.data_search import DataSearch
-from faultlab_cli.discovery.harms import Harm, select_by_labels
+from faultlab_cli.discovery.harms import select_by_labels
 from faultlab_cli.discovery.inventory import Inventory
 from faultlab_cli.discovery.service_ports import ServicePort
 from faultlab_cli.discovery.workloads import Workload
@@ -32,14 +31,13 @@ class Subject:
     members: Sequence[Workload] = field(default_factory=tuple)
     """The system's workloads. Empty for the lab's own kinds of systems."""
     protected: Sequence[str] = ()
-    """The names of the workloads that the user says have data that the lab cannot see."""
+    """The names of the workloads that must keep their data, whatever else is permitted."""
     disposable: Sequence[str] = ()
     """The names of the workloads whose data the user can lose."""
     optional: Sequence[str] = ()
     """The names of the workloads that all endpoints must be able to do without."""
     existing: Inventory | None = None
     """What runs in the namespace already, if `inventory` does not say so and faults can reach it."""
-    search: DataSearch | None = None
     is_discovered: bool = False
     """Whether the lab has written the Scenario, from what runs in the namespace."""
     port: ServicePort | None = None
@@ -57,20 +55,15 @@ class Subject:
         source = apply_options(self.source.written, request, self.source.notes)
         return replace(self, source=source, has_generated_load=True, left_out_operations=left_out)
 
-    def build_data_rule(self, not_http: Collection[str] = (), *, allows_data_loss: bool = False) -> DataRule:
-        """Returns the rule that decides what may be done. `not_http` were seen to use another protocol."""
+    def build_data_rule(self, *, allows_data_loss: bool = False) -> DataRule:
+        """Returns the rule that decides what may be done."""
         load = self.load
-        inventory = self.inventory
-        existing = self.existing if self.is_created_per_run else self.existing or inventory
+        existing = self.existing if self.is_created_per_run else self.existing or self.inventory
         everyone = [*existing.workloads, *existing.lab_workloads] if existing else []
         members = self.members
         if not (members or self.is_created_per_run):
             labels = {SYSTEM_KIND: load["system"]["kind"], SYSTEM_NAME: load["system"]["name"]}
             members = select_by_labels(labels, everyone)
-        service = self.system.get("service") or {}
-        loaded = (
-            (service.get("name", ""), service.get("port")) if self.system.get("speaks") == "http" else None
-        )
         own = {
             (manifest["kind"], manifest["metadata"]["name"])
             for manifest in self.source.spec.get("systems") or ()
@@ -79,24 +72,15 @@ class Subject:
             members=members,
             others=[workload for workload in everyone if workload not in members],
             system=load.get("system"),
-            is_store=not (self.is_service and self.members),
-            not_http={
-                *(inventory.find_not_http(loaded) if inventory else ()),
-                *(member for member in members if member.name in not_http),
-            },
-            search=self.search,
             created=[
                 member
                 for member in members
-                if member.name not in self.protected
-                and (
-                    self.is_created_per_run
-                    or self.is_copy
-                    or ((member.kind, member.name) in own and not member.is_running)
-                )
+                if self.is_created_per_run
+                or self.is_copy
+                or ((member.kind, member.name) in own and not member.is_running)
             ],
             creates_system=self.is_created_per_run,
-            is_copy=self.is_copy,
+            reaches_outside=self.is_copy and self.start_afresh is None,
             protected=self.protected,
             disposable=self.disposable,
             allows_data_loss=allows_data_loss,
@@ -107,8 +91,6 @@ class Subject:
 
         A restart is no remedy for a store, and a second pod may wait in vain for a volume.
         """
-        # A copy is repaired between runs, when no audit misses its files.
-        rule = replace(rule, is_copy=False)
         return [
             member.name
             for member in self.members
@@ -116,8 +98,13 @@ class Subject:
             and member.rolls
             and member.is_running
             and not (member.store or (member.has_volume and not (self.is_copy and member.recreates)))
-            and rule.permits(member, Harm.REPLACEMENT)
+            and rule.may_restart(member)
         ]
+
+    def explain_no_restart(self, rule: DataRule) -> str:
+        """Returns why `list_restartable` leaves out Deployments, with the option to add; empty if none."""
+        candidates = self.list_restartable(replace(rule, allows_data_loss=True, protected=()))
+        return rule.explain_refusal(member for member in self.members if member.name in candidates)
 
     @property
     def load(self) -> Document:

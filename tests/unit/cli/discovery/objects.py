@@ -1,7 +1,7 @@
 """Objects for the tests of `faultlab try`, and the validation that each of its proposals has to pass."""
 
 import json
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,7 @@ from faultlab_operator.systems.existing.resource import ExistingSystem
 from faultlab_operator.systems.existing.selection import check_selector, matches_selector
 
 Object = dict[str, Any]
+build_full_plan = partial(build_plan, allows_data_loss=True)
 
 
 def container(name: str, image: str, args: str = "", port: int = 0, **env: str) -> Object:
@@ -90,12 +91,14 @@ def inventory(*objects: Object) -> Inventory:
 
 def plan_text(*objects: Object, service: str | None = None) -> str:
     found = inventory(*objects)
-    return "\n".join(describe_plan(found, build_plan(found, service), Path("plan.yaml"), ""))
+    return "\n".join(describe_plan(found, build_full_plan(found, service), Path("plan.yaml"), ""))
 
 
-def proposed(*objects: Object, service: str | None = None, logins: tuple[str, ...] = ()) -> dict[str, Object]:
+def proposed(
+    *objects: Object, service: str | None = None, logins: tuple[str, ...] = (), optional: tuple[str, ...] = ()
+) -> dict[str, Object]:
     """The spec of each scenario, once it has proven valid."""
-    return validated(build_plan(inventory(*objects), service, logins))
+    return validated(build_full_plan(inventory(*objects), service, logins, optional=optional))
 
 
 def validated(plan: Plan, *, with_rules: bool = False) -> dict[str, Object]:

@@ -8,7 +8,6 @@ import pytest
 
 from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.discovery.inventory import read_inventory
-from faultlab_cli.discovery.proposals import build_plan
 from faultlab_cli.errors import CliError
 from faultlab_operator.judge.steady.catalog import POD_CHECKS
 
@@ -16,6 +15,7 @@ from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.cli.discovery.objects import (
     Object,
     app,
+    build_full_plan,
     container,
     fault_of,
     inventory,
@@ -32,7 +32,7 @@ WEB = container("web", "example.org/web:1", port=8080)
 
 
 def entrance(*objects: Object) -> str:
-    found = build_plan(inventory(*objects)).service_port
+    found = build_full_plan(inventory(*objects)).service_port
     assert found is not None
     return found.service
 
@@ -107,7 +107,7 @@ def test_a_host_in_another_namespace_is_not_a_call() -> None:
 def test_one_service_that_the_front_calls_gets_an_http_fault() -> None:
     front, stock = app("web", A="stock:80", B="cart:8080"), app("stock", 9000, "grpc", C="prices:8080")
     stock[1]["spec"]["ports"] = [{"name": "grpc", "port": 80, "targetPort": 9000}]
-    found = validated(build_plan(inventory(*front, *stock, *app("prices"))), with_rules=True)
+    found = validated(build_full_plan(inventory(*front, *stock, *app("prices"))), with_rules=True)
     (name,) = (name for name in found if name.startswith("fail-"))
     fault = fault_of(found[name])
     assert (name, fault["port"], fault["grpcStatus"]) == ("fail-stock", 9000, "UNAVAILABLE")
@@ -142,26 +142,26 @@ def test_a_probe_shows_what_a_port_speaks() -> None:
     assert proposed(*unknown, service="a")["kill-a"]["systems"][0]["spec"]["speaks"] == "http"
 
 
-def test_load_generators_get_no_fault_and_workers_are_only_killed() -> None:
+def test_every_caller_without_a_service_is_a_worker_and_is_only_killed() -> None:
     def unserved(name: str, **env: str) -> Object:
         main = {**container("main", "example.org/image:1", **env), "resources": {"requests": {"cpu": "4"}}}
         return workload(name, f"app={name}", main, kind="Deployment")
 
     objects = (
         *app("shop"),
-        *app("locust-master", 8089, "web"),
         *app("jobs", 5672),
-        unserved("visitors", TARGET="shop:8080"),
+        unserved("load-tester", TARGET="shop:8080"),
         unserved("idle"),
         unserved("worker", BROKER_URL="amqp://jobs", API="shop:8080"),
         unserved("beat", BROKER_URL="amqp://jobs"),
     )
     found, text = proposed(*objects), plan_text(*objects)
-    assert " ".join(found) == "starve-shop cut-jobs restart-shop kill-shop kill-worker kill-jobs"
-    assert members(found["kill-shop"], *objects) == "shop jobs worker beat"
+    assert (
+        " ".join(found)
+        == "starve-shop cut-jobs restart-shop kill-shop kill-load-tester kill-worker kill-jobs"
+    )
+    assert members(found["kill-shop"], *objects) == "shop jobs load-tester worker beat"
     for remark in (
-        "locust-master makes load",
-        "visitors calls shop",
         "idle has no Service",
         "beat: behind no",
         "audit",
@@ -177,10 +177,10 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
         *app("sessions", 6379),
         *(manifest for name in ("booking-db", "stock-db", "search-db") for manifest in app(name, 27017)),
     )
-    found = proposed(*objects)
+    found = proposed(*objects, optional=("reviews",))
     assert list(found) == [
-        *("slow-booking-db", "slow-stock", "fail-stock", "starve-site", "cut-reviews", "cut-tickets"),
-        *("restart-site", "kill-site", "kill-stock", "kill-sessions", "kill-stock-db"),
+        *("slow-booking-db", "slow-stock", "fail-stock", "starve-site", "cut-reviews", "cut-sessions"),
+        *("cut-tickets", "restart-site", "kill-site", "kill-stock", "kill-sessions", "kill-stock-db"),
     ]
     bounds = {
         name: [
@@ -191,11 +191,10 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
         for name, spec in found.items()
     }
     assert bounds["cut-reviews"] == ["0.05", "1s", "10s"]
-    assert bounds["cut-tickets"] == ["0.5", "10s"]
+    assert bounds["cut-tickets"] == ["10s"]
     assert bounds["kill-stock"] == ["30s"]
     assert bounds["restart-site"] == ["0", "10s"]
-    assert "can destroy data of sessions" in found["kill-sessions"]["description"]
-    assert_mentions(plan_text(*objects), "Left out: search-db, booking and search", "short")
+    assert_mentions(plan_text(*objects), "Left out: search-db, booking", "short")
 
 
 @pytest.mark.slow
@@ -203,7 +202,10 @@ def test_every_kind_of_proposal_passes_the_rules_of_its_resources() -> None:
     web = app("web", replicas=40, DB_HOST="db")
     login = container("db", "postgres:18", port=5433, POSTGRES_PASSWORD="x", POSTGRES_DB="shop")
     database = workload("db", "db=db", login), service("db", "db=db", 5433)
-    plans = build_plan(inventory(*web, *database)), build_plan(inventory(*database), logins=["db=login"])
+    plans = (
+        build_full_plan(inventory(*web, *database)),
+        build_full_plan(inventory(*database), logins=["db=login"]),
+    )
     assert [" ".join(validated(plan, with_rules=True)) for plan in plans] == [
         "slow-db starve-web cut-zone restart-web evict-web kill-web kill-db",
         "kill-db",
@@ -222,7 +224,9 @@ def bounds_on_pods(spec: Object) -> tuple[str | None, ...]:
 def test_the_bounds_on_endpoints_and_restarts_allow_for_the_faults_own_targets() -> None:
     web = app("web", replicas=3, A_ADDR="cache:6379", B_ADDR="db:5432", C_ADDR="ads:8080")
     objects = (*web, *app("cache", 6379), *app("db", 5432), *app("ads", replicas=2))
-    assert {name: bounds_on_pods(spec) for name, spec in proposed(*objects).items()} == {
+    assert {
+        name: bounds_on_pods(spec) for name, spec in proposed(*objects, optional=("cache", "ads")).items()
+    } == {
         "slow-db": ("3", "0", "2s"),
         "fail-ads": ("3", "0", "2s"),
         "starve-web": ("2", "1", "2s"),
@@ -245,7 +249,9 @@ def test_a_kill_may_take_one_endpoint_and_among_many_a_tenth_more(replicas: int,
 def test_a_service_that_leads_to_the_primary_alone_has_one_endpoint() -> None:
     roles = enumerate(("primary", "replica", "replica"))
     pods = [pod(f"web-{number}", f"app=web role={role}", "Rollout/web", WEB) for number, role in roles]
-    found = proposed(*pods, service("web", "app=web role=primary", 8080), *app("cache", 6379))
+    found = proposed(
+        *pods, service("web", "app=web role=primary", 8080), *app("cache", 6379), optional=("cache",)
+    )
     assert [bounds_on_pods(found[name])[0] for name in ("cut-cache", "kill-web")] == ["1", None]
 
 
@@ -352,7 +358,9 @@ def test_a_backend_is_starved_only_if_requests_reach_it_and_it_stands_out(
     for name, manifests in apps.items():
         main_of(manifests)["resources"] = {"requests": {"cpu": f"{millicores.get(name, 100)}m"}}
         objects += manifests
-    assert [name for name in proposed(*objects) if name.startswith("starve-")] == [f"starve-{starved}"]
+    assert [name for name in proposed(*objects, optional=("ads",)) if name.startswith("starve-")] == [
+        f"starve-{starved}"
+    ]
 
 
 def test_strimzis_brokers_are_found_by_their_pods() -> None:
@@ -380,9 +388,10 @@ def test_no_proposal_has_more_pods_than_the_lab_takes() -> None:
 
 
 def test_more_workloads_than_a_selector_can_list_are_all_members() -> None:
-    objects = [manifest for name in ("web", *(f"s{n}" for n in range(20)), "k6") for manifest in app(name)]
+    objects = [manifest for name in ("web", *(f"s{n}" for n in range(20))) for manifest in app(name)]
+    objects.append(workload("tool", "app=tool", container("main", "locustio/locust")))
     chosen = members(proposed(*objects)["kill-web"], *objects).split()
-    assert (len(chosen), "k6" in chosen) == (21, False)
+    assert (len(chosen), "tool" in chosen) == (21, False)
 
 
 def test_no_selector_takes_in_a_pod_that_faults_must_not_hit() -> None:
@@ -405,7 +414,7 @@ def test_it_asks_for_the_consent_to_replace_pods_where_that_is_needed(
     checks_authors: bool | None, consents: bool, step: str | None
 ) -> None:
     labels = {"faultlab.dev/pod-faults": "enabled"} if consents else {}
-    needs = build_plan(
+    needs = build_full_plan(
         replace(inventory(*app("web")), checks_authors=checks_authors, labels=labels)
     ).prerequisites
     assert next((need.split()[0] for need in needs if "pod-faults=enabled" in need), None) == step

@@ -2,13 +2,13 @@
 
 import pytest
 
-from faultlab_cli.discovery.proposals import build_plan
 from faultlab_cli.errors import CliError
 
 from tests.support.sentences import assert_mentions
 from tests.unit.cli.discovery.objects import (
     Object,
     app,
+    build_full_plan,
     container,
     fault_of,
     inventory,
@@ -118,7 +118,7 @@ def test_each_store_is_one_system_of_all_its_pods(layout: str) -> None:
 
 def test_a_leader_is_cut_off_if_it_has_other_members_and_is_restarted_at_once() -> None:
     assert list(proposed(workload("db", "app=db"))) == ["kill-db"]
-    found = validated(build_plan(inventory(workload("db", "app=db", ETCD, replicas=3))), with_rules=True)
+    found = validated(build_full_plan(inventory(workload("db", "app=db", ETCD, replicas=3))), with_rules=True)
     assert {name: fault_of(spec) for name, spec in found.items()} == {
         "cut-db": {"topology": {"type": "isolate", "with": {"role": "leader"}}, "duration": "25s"},
         "kill-db": {
@@ -166,15 +166,6 @@ EXPORTER = container("metrics", "oliver006/redis_exporter:v1.62.0", port=9121)
 )
 def test_the_kill_names_the_stores_container(objects: list[Object]) -> None:
     assert proposed(*objects)["kill-cache"]["timeline"][0]["fault"]["spec"]["container"] == "redis"
-
-
-def test_a_proposal_that_can_destroy_data_is_marked() -> None:
-    durable = redis("--appendonly yes --appendfsync always") | {
-        "volumeMounts": [{"name": "data", "mountPath": "/data"}]
-    }
-    assert "! kill-db" in plan_text(workload("db", "app=db"))
-    assert "can destroy data of db" in proposed(workload("db", "app=db"))["kill-db"]["description"]
-    assert "destroy" not in plan_text(workload("db", "app=db", durable))
 
 
 def test_an_exporter_is_no_store() -> None:
@@ -404,7 +395,7 @@ def test_a_store_with_a_password_is_proposed_once_a_secret_is_named() -> None:
 
 def test_behind_a_service_a_primary_and_its_replicas_are_cut_off_together() -> None:
     found = proposed(*app("web"), *bitnami_redis())
-    assert [name for name in found if "redis" in name] == ["cut-r-redis"]
+    assert [name for name in found if "redis" in name] == ["cut-r-redis", "kill-r-redis"]
     assert fault_of(found["cut-r-redis"])["topology"]["with"] == {
         "labels": {"name": "redis", "instance": "r"}
     }

@@ -71,6 +71,7 @@ def make_shop(*, is_created_per_run: bool = False, may_replace: bool = True, **s
         is_created_per_run,
         replace(inventory, checks_authors=may_replace),
         inventory.workloads,
+        disposable=() if is_created_per_run else ("web", "bank", "database"),
     )
 
 

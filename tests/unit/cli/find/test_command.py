@@ -50,13 +50,13 @@ def test_a_dry_run_prints_the_plan_and_only_reads(shop):
     assert_mentions(
         result.output,
         "each link",
+        "database: longOutage, pause",
         "mailer: ",
-        "database: kill, longOutage",
         "replace only if another workload calls it",
         "--allow-data-loss",
         "faultlab.dev/chaos=enabled",
     )
-    assert_mentions(result.output, "at most 50", "17 faults to screen", "Advice: With one replica")
+    assert_mentions(result.output, "at most 50", "6 faults to screen", "Advice: With one replica")
     assert {request.method for request in shop.asked} == {"GET"}
 
 
@@ -69,7 +69,7 @@ def test_a_dry_run_can_print_its_experiments_as_json():
 def test_a_namespace_without_consent_gets_the_plan_and_no_run(shop):
     result = find("shop")
     assert_mentions(str(result.exception), "does not allow faults")
-    assert (result.exception.code, "database: kill, longOutage" in result.output) == (2, True)
+    assert (result.exception.code, "database: longOutage, pause" in result.output) == (2, True)
     assert {request.method for request in shop.asked} == {"GET"}
 
 

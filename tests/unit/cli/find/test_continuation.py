@@ -22,7 +22,6 @@ def find(cluster, monkeypatch, tmp_path):
     """Calls the command on a shop that crashes under faults on its link to the database."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(contexts, "connect_existing", lambda *_, **__: cluster.kube())
-    monkeypatch.setattr(command, "connect_data_search", lambda *_: None)
     search = command.Search
 
     def call(*options, objects=SHOP):

@@ -56,7 +56,7 @@ def test_the_summary_lists_failing_endpoints_and_proposes_the_option_only_for_th
 
 def test_a_token_may_expire_while_a_clock_is_moved(tmp_path: Path) -> None:
     lab = Lab(tmp_path)
-    lab.search(make_shop(), budget_s=900)
+    lab.search(make_shop(), budget_s=1500, allows_data_loss=True)
     specs = {label: scenario["spec"] for label, scenario in zip(lab.labels, lab.scenarios, strict=True)}
     assert get_bounds(specs["kill"], "noFalseRejections")
     assert not get_bounds(specs["clock"], "noFalseRejections")

@@ -223,7 +223,7 @@ def test_a_stores_faults_outlast_its_measured_failover(tmp_path, failover_s, dur
 
 def test_a_run_that_would_outlast_the_budget_is_abandoned_and_the_system_checked(tmp_path):
     lab = Lab(tmp_path, delay_s=lambda spec: 500 * has_fault(spec, "isolate"))
-    results = lab.search(make_shop(), 100)
+    results = lab.search(replace(make_shop(), disposable=["web"]), 100)
     assert (lab.labels[-2:], lab.now <= 100, results.state) == (["partition", "health"], True, "finished")
     assert lab.get_outcome("partition", "web → database") == "notTried"
 

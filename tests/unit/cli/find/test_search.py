@@ -1,6 +1,5 @@
 """The loop of `faultlab find`: what it runs, what it calls a finding, and what it hands back."""
 
-import copy
 import json
 from dataclasses import replace
 from itertools import product
@@ -18,7 +17,6 @@ from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.runs.resource_usage import Resource
 
 from tests.support.sentences import assert_mentions, find_mention
-from tests.unit.cli.discovery.objects import inventory, redis, workload
 from tests.unit.cli.find.fakes import (
     INCONCLUSIVE,
     LOST,
@@ -233,7 +231,7 @@ def test_a_running_store_that_stays_broken_stops_the_search_with_a_suspicion(tmp
     lab = Lab(
         tmp_path, lambda _: stuck if len(lab.labels) > 1 else PASS, lambda _: "nothing can be restarted"
     )
-    results = lab.search(make_store(is_created_per_run=False))
+    results = lab.search(make_store(is_created_per_run=False), allows_data_loss=True)
     assert (results.findings, results.exit_code) == ([], 2), "no run has failed"
     assert_mentions(results.stopped, "stays damaged")
     assert results.experiments[0].suspicion
@@ -389,31 +387,7 @@ def test_a_running_system_loses_data_only_with_the_option(tmp_path, allows_data_
     assert (
         any(has_fault(scenario["spec"], "loseUnsynced") for scenario in store.scenarios) == allows_data_loss
     )
-    # The shop's database keeps its files in an emptyDir, which outlasts a container and not a pod.
-    assert (shop.get_outcome("replace", "database") == "survived") == allows_data_loss
-    assert shop.get_outcome("kill", "database") == "survived"
     assert (shop.get_outcome("replace", "cache") == "survived") == allows_data_loss
-
-
-@pytest.mark.parametrize(
-    ("change", "refused"),
-    [
-        ({"volumeMounts": [{"name": "data", "mountPath": "/tmp"}]}, {"kill"}),
-        ({"volumeMounts": [], "livenessProbe": {"tcpSocket": {"port": 5432}}}, {"kill", "pause"}),
-    ],
-)
-def test_a_database_without_a_data_volume_is_not_restarted_without_the_option(change, refused):
-    subject = copy.deepcopy(make_shop())
-    (database,) = (member for member in subject.members if member.name == "database")
-    database.pods[-1]["spec"]["containers"][0].update(change)
-    experiments = list_experiments(subject, PASS, allows_data_loss=False)
-    assert {planned.shape.name for planned in experiments if planned.refusal} == {
-        *refused,
-        "clock",
-        "clockSkew",
-        "replace",
-        "vanish",
-    }
 
 
 def test_a_protected_workload_is_neither_killed_nor_replaced_nor_reset():
@@ -426,22 +400,6 @@ def test_a_protected_workload_is_neither_killed_nor_replaced_nor_reset():
         "pause",
     ]
     assert subject.list_restartable(subject.build_data_rule()) == ["web"]
-
-
-@pytest.mark.parametrize(
-    ("arguments", "is_refused"), [("", True), ("--appendonly yes --appendfsync always", False)]
-)
-def test_a_redis_on_a_volume_is_killed_without_the_option_only_if_it_logs_its_writes(arguments, is_refused):
-    server = redis(arguments) | {"volumeMounts": [{"name": "claim", "mountPath": "/data"}]}
-    subject = replace(
-        make_store(is_created_per_run=False), members=inventory(workload("db", "app=db", server)).workloads
-    )
-    (kill,) = (
-        planned
-        for planned in list_experiments(subject, None, allows_data_loss=False)
-        if planned.shape.name == "killAndRestart"
-    )
-    assert bool(kill.refusal) == is_refused
 
 
 def test_the_pause_of_an_only_member_needs_few_operations_because_all_clients_wait(tmp_path):
