@@ -27,6 +27,14 @@ def check_linux(machine: Machine) -> list[Check]:
     checks += [
         _check_features(
             probe_errors,
+            ("readOnly",),
+            "read-only mounts",
+            "the embedded world: containers cannot write to your files",
+            "use Linux 5.12 or later",
+            required=True,
+        ),
+        _check_features(
+            probe_errors,
             ("bridge", "veth"),
             "bridge and veth",
             "the embedded world: pods on one network",

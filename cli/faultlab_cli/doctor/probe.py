@@ -15,6 +15,7 @@ from pyroute2.netlink.exceptions import NetlinkError
 
 from faultlab_chaos.agent.capabilities import detect
 from faultlab_chaos.errors import ChaosError
+from faultlab_embedded.node.runtime.syscalls import set_read_only
 
 
 def main() -> int:
@@ -23,6 +24,7 @@ def main() -> int:
     Always returns 0, because failures are reported in the output.
     """
     errors = {"namespaces": "", "bridge": _attempt(_create_bridge), "veth": _attempt(_create_veth)}
+    errors["readOnly"] = _attempt(lambda: set_read_only("/proc", read_only=False, recursive=False))
     for capability in detect("doctor").capabilities:
         errors[capability.name] = "" if capability.available else capability.message
     json.dump(errors, sys.stdout)

@@ -2,6 +2,7 @@
 
 import shutil
 from fnmatch import fnmatchcase
+from pathlib import Path
 from typing import NamedTuple
 
 from faultlab_embedded.images.build import Build
@@ -12,6 +13,15 @@ from faultlab_embedded.images.jars import LIBS
 from faultlab_embedded.images.versions import format_version, get_tag
 
 _ORIGINS = {"conda-forge": "conda-forge", "go": "its Go module", "maven": "Maven Central"}
+
+
+def list_installation(executables: Path) -> list[str]:
+    """Returns a directory of executables, and the standard directories beside it that its programs load from.
+
+    The rest of the parent may be private, as in `~/.local` or a project's folder.
+    """
+    parts = ("lib", "lib64", "libexec", "share")
+    return [str(executables), *(str(executables.parent / part) for part in parts)]
 
 
 class Resolution(NamedTuple):
@@ -70,7 +80,10 @@ class Resolution(NamedTuple):
         mounts = dict(program.mounts)
         if program.maven:
             mounts[program.maven.directory] = str(build.directory / LIBS)
-        visible = [*scripts, str(build.directory)]
+        visible = [
+            *scripts,
+            *([str(build.directory)] if build.cached else list_installation(build.directory)),
+        ]
         if self.java:  # Its libraries lie beside the directory of its executables.
             java = self.java.build
             visible.append(str(java.directory if java.cached else java.directory.parent))

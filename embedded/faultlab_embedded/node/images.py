@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import sys
 from collections.abc import Mapping, Sequence
@@ -9,12 +10,12 @@ from dataclasses import asdict, dataclass, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote, urlsplit
 
 from faultlab_embedded.images.errors import UnknownImage
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.images.settings import ImageSettings
 from faultlab_embedded.images.versions import normalize
-from faultlab_embedded.node.runtime.rootfs import OWN_DIRECTORIES
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,31 +61,36 @@ def default_table(
 ) -> ImageTable:
     """Maps the pattern `project` to this Python environment; other images are pulled on first use.
 
-    `keep_visible` are further directories that its containers must see, even if they are below /tmp.
+    `keep_visible` are further directories that its containers must see, even in the user's home or /tmp.
     """
     image = replace(make_environment_image(project), installer=tuple(installer), probed_eagerly=True)
-    outside = [str(path) for path in keep_visible if not any(map(path.is_relative_to, image.keep_visible))]
-    image = replace(image, keep_visible=(*image.keep_visible, *outside))
+    image = replace(image, keep_visible=(*image.keep_visible, *map(str, keep_visible)))
     return ImageTable((image,), ImageSettings.from_environment())
 
 
 def make_environment_image(pattern: str) -> Image:
     """Returns an image for `pattern` that runs the programs of this Python environment."""
-    return Image(pattern, (os.path.join(sys.prefix, "bin"),), list_environment_directories())
+    return Image(pattern, (os.path.join(sys.prefix, "bin"),), _list_environment_paths())
 
 
-def list_environment_directories() -> tuple[str, ...]:
-    """Returns the directories that the programs of this Python environment need.
+def _list_environment_paths() -> tuple[str, ...]:
+    """Returns the interpreter and the directories that the programs of this Python environment need.
 
     The running script's directory is on `sys.path` too, but is not part of the environment.
     """
     script = os.path.dirname(os.path.abspath(sys.argv[0]))
-    needed = {sys.prefix, sys.base_prefix, os.path.dirname(os.path.realpath(sys.executable))}
-    needed.update(path for path in sys.path if os.path.isdir(path) and os.path.abspath(path) != script)
-    paths = sorted({os.path.abspath(path) for path in needed} - set(OWN_DIRECTORIES) - {"/"})
-    outermost: list[str] = []
-    for path in paths:
-        is_nested = any(path.startswith(other + "/") for other in paths)
-        if not is_nested:
-            outermost.append(path)
-    return tuple(outermost)
+    needed = {sys.prefix, sys.base_prefix, sys.executable, os.path.dirname(os.path.realpath(sys.executable))}
+    for path in map(os.path.abspath, sys.path):
+        if os.path.isdir(path) and path != script:
+            needed.update((path, *_list_editable_projects(Path(path))))
+    return tuple(sorted(needed))
+
+
+def _list_editable_projects(site: Path) -> list[str]:
+    """Returns the folders of the editable installs (PEP 610) in `site`, which need not be on `sys.path`."""
+    origins = [json.loads(file.read_bytes()) for file in site.glob("*.dist-info/direct_url.json")]
+    return [
+        unquote(urlsplit(origin["url"]).path)
+        for origin in origins
+        if origin.get("dir_info", {}).get("editable")
+    ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import resource
 import select
@@ -10,6 +11,7 @@ from pathlib import Path
 
 from faultlab_embedded.node.paths import NODE_NAME, RUN_DIRECTORY
 from faultlab_embedded.node.runtime import syscalls as sc
+from faultlab_embedded.world.errors import WorldError
 
 _MAX_FILES = 65_536
 
@@ -29,12 +31,21 @@ def is_parent_gone(lifeline_fd: int) -> bool:
 def confine(home: Path) -> None:
     """Sets up private mounts, this PID namespace's /proc, an empty /run and a host name. Raises OSError.
 
-    `home` stays visible even if it is below /run.
+    `home` stays visible even if it is below /run. Raises WorldError if containers could write to the host.
     """
     sc.mount("none", "/", flags=sc.MS_REC | sc.MS_PRIVATE)
     home_fd = os.open(home, os.O_PATH | os.O_CLOEXEC)
     sc.mount("proc", "/proc", "proc", sc.MS_NOSUID | sc.MS_NODEV | sc.MS_NOEXEC)
     sc.mount("run", "/run", "tmpfs", sc.MS_NOSUID | sc.MS_NODEV, "mode=0755,size=1g")
+    try:
+        sc.set_read_only("/run", read_only=False)
+    except OSError as error:
+        if error.errno != errno.ENOSYS:
+            raise
+        raise WorldError(
+            "this kernel cannot make your files read-only for containers, which needs Linux 5.12 or later;"
+            " use a kind cluster (`make kind-up`), or `faultlab run --world simulation` for a RaftCluster"
+        ) from error
     if home.is_relative_to("/run"):
         home.mkdir(parents=True)
         sc.mount(f"/proc/self/fd/{home_fd}", str(home), flags=sc.MS_BIND | sc.MS_REC)

@@ -186,7 +186,7 @@ class _World:
             home=self._home.path,
             images=ImagePuller(ImageTable.from_json(self._config["images"]), image_client),
             bridge=bridge,
-            launcher=Launcher(reaper),
+            launcher=Launcher(reaper, self._config["hidden"]),
             recorder=recorder,
             hosts=hosts,
             proxy=ServiceProxy(bridge, hosts.set_cluster_ips, recorder.warning),

@@ -14,6 +14,7 @@ import errno
 import gc
 import json
 import os
+import pwd
 import signal
 import sys
 import time
@@ -47,6 +48,7 @@ def main() -> None:
     home = WorldHome(Path(config["home"]))
     ready: int = config["ready_fd"]
     world_fds = [ready, config["api_fd"], config["pages_fd"]]
+    config["hidden"] = _list_private_directories(home.path)  # In a user namespace, this user is root.
     image_service = None
     if settings := config["image_settings"]:  # Started before the namespaces cut off the network.
         image_service, config["images_fd"] = service.start(ImageSettings(**settings), world_fds)
@@ -81,6 +83,18 @@ def main() -> None:
     home.tidy()
 
 
+def _list_private_directories(world_home: Path) -> list[str]:
+    """Returns the real paths of the user's home, also under sudo, and of the world's, which has its keys.
+
+    `~/.local/share` is listed too, or it would be visible as a part of a program in `~/.local/bin`.
+    """
+    names = ("~", "~/.local/share", "~" + os.environ.get("SUDO_USER", ""))
+    directories = [str(world_home), *map(os.path.expanduser, names)]
+    with suppress(KeyError):
+        directories.append(pwd.getpwuid(os.getuid()).pw_dir)
+    return sorted({os.path.realpath(path) for path in directories if os.path.isdir(path)} - {"/"})
+
+
 def _enter_namespaces(uid: int, gid: int) -> None:
     """Enters new namespaces, including a user namespace unless this process can do without one."""
     if uid == 0:
@@ -108,6 +122,8 @@ def _become_world(config: dict[str, Any], lifeline_fd: int) -> None:
         gc.set_threshold(_YOUNG_OBJECTS)
         gc.enable()
         code = run(config, lifeline_fd)
+    except WorldError as error:
+        report_startup(config["ready_fd"], error=str(error), kind="other")
     except BaseException as error:
         import traceback
 

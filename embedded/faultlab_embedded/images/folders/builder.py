@@ -17,7 +17,7 @@ from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.registry import Folder
 from faultlab_embedded.images.folders.stage import Export, Install, Stage
 from faultlab_embedded.images.image import STANDARD_PATH, Image
-from faultlab_embedded.images.resolution import Resolution
+from faultlab_embedded.images.resolution import Resolution, list_installation
 from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.images.settings import ImageSettings
 from faultlab_embedded.images.versions import format_version
@@ -97,7 +97,7 @@ class BuiltImage:
         return Image(
             pattern=self.name,
             path=(_SCRIPTS, f"{environment}/bin", *extra_path),
-            keep_visible=(_SCRIPTS, environment, str(Path(self.interpreter).parent.parent)),
+            keep_visible=(_SCRIPTS, environment, *list_installation(Path(self.interpreter).parent)),
             command=stage.command,
             env=env,
             entrypoint=stage.entrypoint,

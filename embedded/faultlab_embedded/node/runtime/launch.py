@@ -105,10 +105,14 @@ class Process:
 
 
 class Launcher:
-    """Starts containers, and further processes inside them. A world has one launcher."""
+    """Starts containers, and further processes inside them. A world has one launcher.
 
-    def __init__(self, reaper: Reaper) -> None:
+    No container sees the host's directories `hidden`, except for its `keep_visible`.
+    """
+
+    def __init__(self, reaper: Reaper, hidden: Sequence[str]) -> None:
         self._reaper = reaper
+        self._hidden = hidden
         self._shim_server = ShimServer()
 
     async def run(
@@ -124,6 +128,7 @@ class Launcher:
             "newPid": launch.own_pids,
             "binds": [asdict(bind) for bind in launch.binds],
             "keepVisible": list(launch.keep_visible),
+            "hidden": list(self._hidden),
             "staging": launch.staging,
             "readOnly": launch.read_only,
             "privileged": launch.privileged,

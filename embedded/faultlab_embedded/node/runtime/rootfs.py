@@ -2,23 +2,21 @@
 place.
 
 The root is a tmpfs into which each top-level entry of the host is bound. `/proc`, `/sys`, `/run` and `/tmp`
-are the container's own. A mount point that the host does not have (`/etc/faultlab` say) is made by
-*expanding* the directory that lacks it: the directory becomes one of the tmpfs, its entries bound one by
-one.
+are the container's own, and *hidden* directories, such as the user's home, are empty but for what the image
+needs. A mount point that the host does not have (`/etc/faultlab` say) is made by *expanding* the directory
+that lacks it: the directory becomes one of the tmpfs, its entries bound one by one.
 
 What may never happen: a container writes to the host. Everything bound from the host is read-only, whatever
 `readOnlyRootFilesystem` says; without it only the tmpfs parts (`/`, `/run`, `/tmp`, expanded directories)
-are writable. This needs mount_setattr (Linux 5.12); before that the host's own permissions are what
-protects it.
+are writable.
 
 Standard library only: the shim imports it.
 """
 
 from __future__ import annotations
 
-import errno
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from stat import S_ISDIR, S_ISLNK
 
@@ -51,6 +49,10 @@ class RootLayout:
     expand: frozenset[str]
     omit: frozenset[str]
     binds: tuple[Bind, ...]
+    hidden: tuple[str, ...]
+    """Outer directories come first."""
+    links: Mapping[str, str]
+    """The host's symbolic links that lead through hidden directories to visible ones, with their targets."""
 
 
 Stat = Callable[[str], int | None]
@@ -70,28 +72,67 @@ def get_host_mode(path: str) -> int | None:
 def plan(
     binds: list[Bind],
     keep_visible: list[str],
+    hidden: Sequence[str] = (),
     mode: Stat = get_host_mode,
     readlink: Callable[[str], str] = os.readlink,
 ) -> RootLayout:
     """Plans how to make every mount point exist. It only reads the host, through `mode` and `readlink`.
 
     `keep_visible` are host directories (interpreter, project) that stay visible read-only, even where a mount
-    or one of the container's own directories would cover them.
+    would cover them, or inside a hidden directory or one of the container's own. For a file, only the links
+    that lead to it stay. `hidden` are real paths, which `keep_visible` cannot uncover as a whole.
     """
+    own = (*OWN_DIRECTORIES, *hidden)
     expand: set[str] = {"/"}
     omit: set[str] = set()
-    resolved = [_resolve_bind(bind, expand, omit, mode, readlink) for bind in binds]
-    covers = [*OWN_DIRECTORIES, *(bind.target for bind in resolved if bind.directory)]
+    links: dict[str, str] = {}
+    resolved = [_resolve_bind(bind, own, expand, omit, mode, readlink) for bind in binds]
+    volumes = [bind.target for bind in resolved if bind.directory]
     for path in sorted(set(keep_visible)):
-        covered = any(path == cover or path.startswith(cover.rstrip("/") + "/") for cover in covers)
-        if covered and mode(path) is not None:
-            resolved.append(Bind(path, path, directory=True, read_only=True))
+        real, followed = _follow_links(path, mode, readlink)
+        links |= {link: target for link, target in followed.items() if _is_within(link, own)}
+        if real in own or not S_ISDIR(mode(real) or 0):
+            continue
+        if _is_within(path, volumes):
+            resolved.append(Bind(path, path, read_only=True))
+        elif _is_within(real, own):
+            resolved.append(Bind(real, real, read_only=True))
     resolved.sort(key=lambda bind: bind.target.count("/"))
-    return RootLayout(frozenset(expand), frozenset(omit), tuple(resolved))
+    return RootLayout(frozenset(expand), frozenset(omit), tuple(resolved), tuple(sorted(hidden)), links)
+
+
+def _is_within(path: str, directories: Iterable[str]) -> bool:
+    """Returns whether the path is one of the directories, or lies below one."""
+    return any(f"{path}/".startswith(f"{directory}/") for directory in directories)
+
+
+def _follow_links(path: str, mode: Stat, readlink: Callable[[str], str]) -> tuple[str, dict[str, str]]:
+    """Returns the real path, and the symbolic links on the way with their targets. Raises RootError."""
+    links: dict[str, str] = {}
+    real = "/"
+    pending = path.split("/")
+    hops = 0
+    while pending:
+        step = os.path.normpath(os.path.join(real, pending.pop(0)))
+        if not S_ISLNK(mode(step) or 0):
+            real = step
+            continue
+        hops += 1
+        if hops > _MAX_SYMLINKS:
+            raise RootError(f"{path}: more than {_MAX_SYMLINKS} symbolic links on the way")
+        links[step] = readlink(step)
+        pending[:0] = os.path.join(real, links[step]).split("/")
+        real = "/"
+    return real, links
 
 
 def _resolve_bind(
-    bind: Bind, expand: set[str], omit: set[str], mode: Stat, readlink: Callable[[str], str]
+    bind: Bind,
+    own: Sequence[str],
+    expand: set[str],
+    omit: set[str],
+    mode: Stat,
+    readlink: Callable[[str], str],
 ) -> Bind:
     """Returns the bind with the host's symbolic links resolved in its target.
 
@@ -110,7 +151,7 @@ def _resolve_bind(
             parent = walked or "/"
             walked = f"{walked}/{component}"
             last = index == len(components) - 1
-            if walked in OWN_DIRECTORIES:
+            if walked in own:
                 return Bind(bind.source, target, bind.directory, bind.read_only)
             st_mode = mode(walked)
             if st_mode is not None and S_ISLNK(st_mode) and not last:
@@ -158,9 +199,20 @@ def build(staging: str, layout: RootLayout, *, read_only: bool, privileged: bool
         sc.mount(
             "tmpfs", staging + directory, "tmpfs", sc.MS_NOSUID | sc.MS_NODEV, f"mode={permissions},size=256m"
         )
+    for directory in layout.hidden:
+        if os.path.isdir(staging + directory):
+            sc.mount("tmpfs", staging + directory, "tmpfs", sc.MS_NOSUID | sc.MS_NODEV, "mode=0755,size=1m")
     for bind in layout.binds:
         _make_mount_point(staging + bind.target, bind.directory)
-    _protect_host(staging, read_only)
+    # Links come last: until the root has changed, an absolute one leads to the host's files.
+    for link, target in layout.links.items():
+        if not os.path.lexists(staging + link):
+            os.makedirs(os.path.dirname(staging + link), exist_ok=True)
+            os.symlink(target, staging + link)
+    sc.set_read_only(staging)
+    if not read_only:
+        for writable in (staging, staging + "/run", staging + "/tmp"):
+            sc.set_read_only(writable, read_only=False, recursive=False)
     if os.path.isdir(staging + "/dev/shm"):
         sc.mount("shm", staging + "/dev/shm", "tmpfs", sc.MS_NOSUID | sc.MS_NODEV, "mode=1777,size=64m")
     _mount_proc(staging, privileged)
@@ -203,21 +255,6 @@ def _make_mount_point(path: str, directory: bool) -> None:
             pass
 
 
-def _protect_host(staging: str, read_only: bool) -> None:
-    """Makes the host's mounts read-only, if the kernel has the call for it.
-
-    The root, /run and /tmp stay writable unless `read_only` is set.
-    """
-    try:
-        sc.set_read_only(staging)
-        if not read_only:
-            for writable in (staging, staging + "/run", staging + "/tmp"):
-                sc.set_read_only(writable, read_only=False, recursive=False)
-    except OSError as error:
-        if error.errno != errno.ENOSYS:
-            raise
-
-
 def _mount_proc(staging: str, privileged: bool) -> None:
     """Mounts /proc in the new root. Unless privileged, makes its kernel controls read-only."""
     proc = staging + "/proc"
@@ -227,11 +264,7 @@ def _mount_proc(staging: str, privileged: bool) -> None:
     for hidden in ("/sys", "/sysrq-trigger", "/irq", "/bus"):
         if os.path.exists(proc + hidden):
             sc.mount(proc + hidden, proc + hidden, flags=sc.MS_BIND | sc.MS_REC)
-            try:
-                sc.set_read_only(proc + hidden)
-            except OSError as error:
-                if error.errno != errno.ENOSYS:
-                    raise
+            sc.set_read_only(proc + hidden)
 
 
 def _mount_sys(staging: str, privileged: bool) -> None:
@@ -252,6 +285,4 @@ def _bind(bind: Bind, staging: str) -> None:
         if bind.read_only:
             sc.set_read_only(target)
     except OSError as error:
-        if error.errno == errno.ENOSYS:
-            return
         raise RootError(f"mount of {bind.source} at {bind.target}: {error}") from error

@@ -110,7 +110,7 @@ def _exec_program(spec: dict[str, Any]) -> None:
         if spec["user"]:
             users.allow_low_ports()
         binds = [rootfs.Bind(**bind) for bind in spec["binds"]]
-        layout = rootfs.plan(binds, spec["keepVisible"])
+        layout = rootfs.plan(binds, spec["keepVisible"], spec["hidden"])
         rootfs.build(spec["staging"], layout, read_only=spec["readOnly"], privileged=spec["privileged"])
         if spec["user"]:
             users.switch(*spec["user"])

@@ -21,6 +21,7 @@ INSIDE = dict.fromkeys(
         "namespaces",
         "bridge",
         "veth",
+        "readOnly",
         "setns",
         "nftables",
         "shaping",
@@ -248,7 +249,7 @@ def test_older_connections_that_cannot_be_ended_do_not_rule_out_http_faults() ->
     assert "modprobe" not in after["older connections"].fix
 
 
-@pytest.mark.parametrize("name", ["nftables", "bridge", "veth"])
+@pytest.mark.parametrize("name", ["nftables", "bridge", "veth", "readOnly"])
 def test_without_what_partitions_are_made_of_the_world_cannot_run(name: str) -> None:
     machine = FakeMachine(inside=INSIDE | {name: "not in this kernel"})
     assert not can_run_embedded_world(run_checks(machine))

@@ -22,7 +22,7 @@ def mode(path: str) -> int | None:
 
 
 def layout(*binds: Bind, visible: tuple[str, ...] = ()) -> tuple[set[str], list[str]]:
-    made = plan(list(binds), list(visible), mode, LINKS.__getitem__)
+    made = plan(list(binds), list(visible), (), mode, LINKS.__getitem__)
     return set(made.expand), [bind.target for bind in made.binds]
 
 
@@ -46,7 +46,7 @@ def test_links_on_the_way_are_followed() -> None:
 
 
 def test_link_as_mount_point_is_replaced_not_followed() -> None:
-    made = plan([Bind("/s", "/etc/resolv.conf", directory=False)], [], mode, LINKS.__getitem__)
+    made = plan([Bind("/s", "/etc/resolv.conf", directory=False)], [], (), mode, LINKS.__getitem__)
     assert "/etc/resolv.conf" in made.omit
     assert "/etc" in made.expand
 

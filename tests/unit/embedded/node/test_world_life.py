@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import os
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import urllib.error
 from collections.abc import Callable
@@ -17,6 +19,7 @@ from unittest.mock import Mock
 import pytest
 
 from faultlab_cli import lab_manifests
+from faultlab_embedded.images.resolution import list_installation
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.world import (
@@ -57,6 +60,20 @@ from faultlab_embedded.world import hold
 with hold(Path(sys.argv[1])):
     print("held", flush=True)
     time.sleep(1000)
+"""
+UP_WITHOUT_MOUNT_SETATTR = """
+import errno, struct, sys
+from pathlib import Path
+from faultlab_embedded.node.runtime import syscalls
+from faultlab_embedded.world import StartFailed, up
+# A seccomp filter: load the call's number; if it is 442, fail with ENOSYS; otherwise allow it.
+program = [(0x20, 0, 0, 0), (0x15, 0, 1, 442), (6, 0, 0, 0x50000 | errno.ENOSYS), (6, 0, 0, 0x7FFF0000)]
+syscalls.forbid_new_privileges()
+syscalls.add_seccomp_filter([struct.pack("HBBI", *instruction) for instruction in program])
+try:
+    up(Path(sys.argv[1]), persist=False)
+except StartFailed as error:
+    print(error)
 """
 CALLER = """
 import os, ssl, time, urllib.request
@@ -380,11 +397,53 @@ def test_two_ups_at_once_are_one_world(home: Path, start_world: Start) -> None:
     assert infos[0] == infos[1]
 
 
-def test_the_labs_image_keeps_a_folder_visible_unless_its_environment_contains_it(tmp_path: Path) -> None:
-    (plain,) = default_table("lab:*").images
-    inside = Path(plain.keep_visible[0], "manual")
-    (image,) = default_table("lab:*", keep_visible=[inside, tmp_path]).images
-    assert image.keep_visible == (*plain.keep_visible, str(tmp_path))
+def test_the_labs_image_keeps_editable_projects_and_named_folders_visible(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, editable in (("my shop", True), ("copied", False)):
+        origin = {"url": (tmp_path / name).as_uri(), "dir_info": {"editable": editable}}
+        (tmp_path / f"{name}.dist-info").mkdir()
+        (tmp_path / f"{name}.dist-info" / "direct_url.json").write_text(json.dumps(origin))
+    monkeypatch.syspath_prepend(tmp_path)
+    (image,) = default_table("lab:*", keep_visible=[tmp_path / "manual"]).images
+    inside = {Path(path).name for path in image.keep_visible if Path(path).parent == tmp_path}
+    assert inside == {"my shop", "manual"}
+
+
+def test_containers_see_only_their_image_in_the_users_home(
+    start_world: Start, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:  # Containers never see /tmp.
+        user = Path(folder, "user")
+        world = Path(folder, "world")
+        for name in (".ssh/key", ".local/share/keyring", ".local/lib/library", "versions/1.2/bin/hello"):
+            (user / name).parent.mkdir(parents=True)
+            (user / name).write_text("#!/bin/sh\necho hello\n")
+            (user / name).chmod(0o755)
+        (user / "versions/1").symlink_to("1.2")
+        (user / ".local/bin").mkdir()
+        (user / ".local/bin/hello").symlink_to(user / "versions/1/bin/hello")
+        monkeypatch.setenv("HOME", str(user))
+        visible = (str(user), str(user / "versions/1"), *list_installation(user / ".local/bin"))
+        api = start_world(world, images=ImageTable((Image("mine:*", (f"{user}/.local/bin",), visible),)))
+        try:
+            script = f"hello; cd {folder}; touch user/new user/.local/lib/new 2>&-; find . -type f | sort"
+            container = {"image": "mine", "volumeMounts": [{"name": "v", "mountPath": f"{user}/.ssh/new"}]}
+            volumes = [{"name": "v", "emptyDir": {}}]
+            text = api.output("look", ["sh", "-c", script], container=container, volumes=volumes)
+        finally:
+            down(world, purge=True)
+        assert text.split() == ["hello", "./user/.local/lib/library", "./user/versions/1.2/bin/hello"]
+        assert os.listdir(user / ".ssh") == ["key"]
+
+
+def test_a_kernel_that_cannot_make_mounts_read_only_is_refused(home: Path) -> None:
+    require_namespaces()
+    command = [sys.executable, "-c", UP_WITHOUT_MOUNT_SETATTR, home]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)
+    assert "Linux 5.12" in ended.stdout, ended.stderr
+    assert "Traceback" not in ended.stdout
+    assert status(home) is None
 
 
 def test_taken_port_is_named(home: Path, start_world: Start) -> None:
