@@ -27,7 +27,6 @@ def format_ms(milliseconds: float) -> str:
 class Draft:
     """The state of one experiment's conversion: whom the fault targets, and notes for the user."""
 
-    in_scenario: bool = False
     namespace: str = ""
     """The fault's namespace. If it is empty, the fault goes wherever it is applied."""
     selector: Document = field(default_factory=dict)

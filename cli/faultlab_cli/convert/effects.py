@@ -24,9 +24,7 @@ _CLOCKS: Final = {"CLOCK_REALTIME": "wall", "CLOCK_MONOTONIC": "monotonic"}
 
 
 def _convert_network(spec: Spec, draft: Draft) -> Effects:
-    """Converts a NetworkChaos into NetworkFaults, or into a NetworkPartition if it is a partition without a
-    target outside a Workflow.
-    """
+    """Converts a NetworkChaos into NetworkFaults. A partition is total loss, which cuts the load off too."""
     draft.converted_paths |= {"direction", "target"}
     direction = _DIRECTIONS[spec.direction]
     external_effects: Effects = []
@@ -42,11 +40,6 @@ def _convert_network(spec: Spec, draft: Draft) -> Effects:
             if not external_effects:
                 raise NoEquivalent("its externalTargets are Services, and the cluster's addresses are exempt")
             return external_effects
-    # A system has one NetworkPartition at a time, and the steps of a Workflow can overlap.
-    if spec.target is None and spec.action == "partition" and not draft.in_scenario:
-        draft.notes.append("only the links to other members are cut")
-        topology = {"type": "isolate", "with": draft.side or {"role": "any"}, "direction": direction}
-        return [("NetworkPartition", {"topology": topology})]
     links: Document = {"of": draft.side, "direction": direction}
     if spec.target is None:
         draft.notes.append("only the links to other members and to the lab's load are affected")

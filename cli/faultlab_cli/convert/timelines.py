@@ -193,7 +193,7 @@ class Timeline:
                 if step.template_type != "Schedule":
                     check_kind(step.template_type)
                 manifest = self._workflow.build_manifest(step)
-                draft = Draft(in_scenario=True)
+                draft = Draft()
                 self._converted[step.name] = convert_experiment(manifest, self._system, draft)
             except NoEquivalent as reason:
                 self._converted[step.name] = reason

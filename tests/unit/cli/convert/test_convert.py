@@ -70,8 +70,8 @@ def manifest(text: str) -> dict[str, Any]:
         ),
         (
             "NetworkChaos action: partition, direction: from",
-            f"NetworkPartition selector: {{{BY_DB}, wholeSystem: true}}, "
-            f"topology: {{type: isolate, with: {DB}, direction: in}}",
+            f"NetworkFault selector: {{{BY_DB}, wholeSystem: true}}, of: {DB}, direction: in, peers: all, "
+            "loss: {percent: '100'}",
         ),
         (
             "NetworkChaos action: delay, delay: {latency: 5ms, jitter: '', correlation: ''}, "
