@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 
 from faultlab import __version__
-from faultlab.contract.member import RaftConfig
+from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.contract.run import SIMULATION, Verdict
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.network import NetworkOptions
@@ -21,6 +21,7 @@ from faultlab_cli.simulated.users import SimulatedLoad
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.errors import OperatorError
+from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.loads.pod import build_load_config, get_load_pod_name
@@ -53,15 +54,12 @@ from faultlab_operator.scenario.manifests import (
     get_all_systems,
     get_load_name,
     get_loaded_system,
+    get_own_systems,
 )
 from faultlab_operator.scenario.nemesis.plan import find_plan_errors
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run_record import LoadInfo, build_run_record
-from faultlab_operator.systems.raft.children import (
-    build_initial_membership,
-    build_raft_config,
-    list_peer_addresses,
-)
+from faultlab_operator.systems.raft.children import build_initial_membership, build_raft_config
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 MAX_LOG_BYTES = 2 * 1024 * 1024
@@ -186,8 +184,9 @@ class SimulatedEnvironment:
         manifest = build_load_manifest(self.scenario, self.seed)
         # The prefix of keys comes from the LoadTest's uid, which only an API server gives.
         manifest["metadata"]["uid"] = f"{self.seed:08x}"
-        cluster = get_simulated_cluster(self.scenario)
-        config = build_load_config(LoadTest.parse(manifest), list_peer_addresses(cluster), self.seed)
+        # The load follows a redirect only to an address that it knows, so it needs the members' own.
+        members = tuple(PeerAddress(name, name) for name in self.sim.machines)
+        config = build_load_config(LoadTest.parse(manifest), members, self.seed)
         config = msgspec.structs.replace(config, workers=1, data_dir=str(self.directory))
         self._users = SimulatedLoad(self.sim, config, self._pod, self.now)
         self._load_started_at = self.now()
@@ -279,13 +278,17 @@ def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
             "the simulation supports only scenarios that create one RaftCluster; this one is "
             f"about {system_names}"
         )
-    unsupported_features: set[str] = set()
+    unsupported_features = {key.kind for key in get_own_systems(scenario) if key not in systems}
     for entry in scenario.spec.timeline:
         unsupported_features.update(find_unsupported(entry.fault.kind, entry.fault.spec.wire()))
     specs = [scenario.spec.wire(), *(entry.fault.spec.wire() for entry in scenario.spec.timeline)]
-    for field in ("nemesis", "flapping", "dryRun"):
+    for field in ("nemesis", "changes", "flapping", "dryRun"):
         if any(spec.get(field) for spec in specs):
             unsupported_features.add(field)
+    for expectation in scenario.spec.expectations:
+        figure = FIGURES.get(expectation.to_entry().check or "")
+        if figure is not None and figure.by.sampled:
+            unsupported_features.add(f"the check {figure.name}")
     if any(is_leak_check(expectation.to_entry()) for expectation in scenario.spec.expectations):
         raise NotSimulatedError("the simulation has no containers for noLeaks to measure")
     if errors := find_plan_errors(scenario.spec, 0):

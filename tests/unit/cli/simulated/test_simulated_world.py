@@ -210,6 +210,18 @@ def _two_systems(text: str) -> str:
             "constant rate",
         ),
         (str, ["--world", "simulation", "--seed", "-5"], "--seed"),
+        (
+            lambda text: text + "    - {check: followerLag, during: fault, atMost: '9'}\n",
+            ["--world", "simulation"],
+            "support the check followerLag",
+        ),
+        (
+            lambda text: text.replace(
+                "  load:", "    - {apiVersion: v1, kind: ConfigMap, metadata: {name: other}}\n  load:", 1
+            ),
+            ["--world", "simulation"],
+            "support ConfigMap",
+        ),
     ],
 )
 def test_what_cannot_be_simulated_is_refused_in_a_line(
@@ -283,6 +295,14 @@ def test_a_network_fault_acts_on_whole_messages(tmp_path: Path) -> None:
     assert delayed >= 2 * duplicated > 200
     assert_mentions(fault["measured"], "mean delay", "5.0 ms")
     assert (tmp_path / "out" / "report.html").read_text().count(">≈</td>") == 6
+
+
+def test_the_load_follows_redirects(tmp_path: Path) -> None:
+    path = _with_network_fault(tmp_path, "delay: {time: 1ms}")
+    path.write_text(path.read_text().replace("replicas: 3,", "replicas: 3, onFollower: redirect,"))
+    assert _simulate(path, tmp_path / "out") == 0
+    redirects = (tmp_path / "out" / "history.ndjson").read_bytes().count(b"MOVED")
+    assert 0 < redirects <= 12  # A client is redirected once, and then knows the leader.
 
 
 def test_resets_cannot_be_simulated(tmp_path: Path) -> None:
