@@ -41,15 +41,16 @@ def test_valid_is_0(tmp_path: Path, history: History) -> None:
     assert_mentions(text, "valid:", "2 operations", "1 key", "model register", absent="not linearizable")
 
 
-@pytest.mark.parametrize(("outcome", "warns"), [("fail", True), ("info", True), ("ok", False)])
-def test_a_valid_history_without_a_success_is_reported_to_show_nothing(
-    tmp_path: Path, history: History, outcome: str, warns: bool
+@pytest.mark.parametrize(("outcome", "expected"), [("fail", 2), ("info", 2), ("ok", 0)])
+def test_a_history_without_a_success_is_unknown(
+    tmp_path: Path, history: History, outcome: str, expected: int
 ) -> None:
     path = tmp_path / "h.ndjson"
     write_events(path, history((0, "write", 1, 0, 1, "fail"), (1, "write", 2, 2, 3, outcome)))
-    code, text = ran(path, "register")
-    assert (code, text[:6], "No operation succeeded" in text) == (0, "valid:", warns)
-    assert json.loads(ran(path, "register", as_json=True)[1])["result"] == "valid"
+    assert ran(path, "register")[0] == expected
+    assert json.loads(ran(path, "register", as_json=True)[1])["result"] == (
+        "unknown" if expected else "valid"
+    )
 
 
 def test_an_empty_history_is_unknown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
