@@ -62,6 +62,19 @@ def test_holders_one_after_the_other_are_no_violation() -> None:
     assert section.counts("redis") == LockCounts(holds=3)
 
 
+@pytest.mark.parametrize(
+    ("tokens", "is_late"), [(("9", "7"), False), (("", ""), False), (("7", "9"), True)], ids=str
+)
+def test_an_entrance_after_its_lease_supersedes_the_holder_only_by_a_higher_token(
+    tokens: tuple[str, str], is_late: bool
+) -> None:
+    section = Section()
+    section.enter("raft", "writer", tokens[0])
+    section.ask("ENTER", "raft", "slow", tokens[1], str(section.until_ms(-5.0)))
+    assert section.ask("WRITE", "raft", "writer", "x") == [1, int(not is_late)]
+    assert ("StaleWrite" in section.events) == is_late
+
+
 def test_the_guard_reports_the_time_left_on_each_valid_lease() -> None:
     section = Section()
     section.enter("etcd", "expired", "1")

@@ -7,7 +7,8 @@ ledger of who wrote, so that its final content can be compared with the acknowle
 
 Two different things can go wrong. Tenures *overlap* if one enters while another is inside and may still rely
 on its lease. A write is *stale* if a later tenure has begun since the writer entered: the writer was paused,
-or its packet was late.
+or its packet was late. An entrance can be late too, so a tenure counts as later only if its lease is valid
+when it enters, or its token is the highest so far.
 
 The guard reports only what it has seen. After a restart it does not know the tenures that had begun before,
 and answers their writes with an error.
@@ -60,7 +61,7 @@ class Tenure(msgspec.Struct):
     name: str
     token: int | None
     number: int
-    """The tenure's position in the order of entering, from 1."""
+    """The tenure's position among the holders. A late entrance shares the position of the newest holder."""
     until_ms: int
     """When the lease ends, by the guard's clock. This is never later than the holder assumes."""
     entered_ms: int = 0
@@ -99,6 +100,8 @@ class Section:
         self.overlaps: dict[str, list[str]] = {}
         """The ongoing overlaps: for each tenure that entered second, the tenures that it met."""
         self.entered = 0
+        self.newest = ""
+        """The name of the last tenure that is known to have come after all others."""
         self.highest_token = 0
         self.open = Register()
         self.fenced = Register()
@@ -116,7 +119,9 @@ class Section:
         gap_ms = now_ms - self._last_entered_ms
         self._unavailable_ms += _count_as_unavailable(gap_ms)
         self._last_entered_ms = now_ms
-        self.entered += 1
+        if until_ms > now_ms or (token or 0) > self.highest_token:
+            self.entered += 1
+            self.newest = name
         self.highest_token = max(self.highest_token, token or 0)
         tenure = Tenure(name, token, self.entered, until_ms, now_ms, gap_ms)
         self.tenures[name] = self.inside[name] = self.latest[parse_tenure_owner(name)] = tenure
@@ -385,8 +390,6 @@ class Guard(ProtocolRole[NoState]):
             stale_accepted=counts.stale_accepted + 1,
             stale_refused=counts.stale_refused + (not taken),
         )
-        latest_first = reversed(section.tenures.values())
-        later = next((other.name for other in latest_first if other is not tenure), "another")
         highest_token = section.highest_token or None
         if not taken:
             message = f"{lock} refused a late write: token {tenure.token} is older than {highest_token}"
@@ -394,7 +397,7 @@ class Guard(ProtocolRole[NoState]):
             message = f"{lock} accepted a late write: it has no token to check"
         else:
             message = f"{lock} accepted a late write: token {tenure.token} is still the highest"
-        write = LateWrite(lock, tenure.name, later, taken, tenure.token, highest_token)
+        write = LateWrite(lock, tenure.name, section.newest, taken, tenure.token, highest_token)
         self._report(
             STALE_WRITE,
             message,
