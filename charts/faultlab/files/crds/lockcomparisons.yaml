@@ -85,7 +85,8 @@ spec:
                       format: int64
                     persistence:
                       description: 'For redis and redlock: what a server retains after it was killed.
-                        none, the default: nothing. everysec: all but the last second. always: everything.'
+                        none, the default: nothing. everysec or always: everything. A power failure takes
+                        the last second from everysec.'
                       enum:
                       - none
                       - everysec

@@ -65,7 +65,7 @@ class Backend(Model):
     persistence: Literal["none", "everysec", "always"] = Field(
         default="none",
         description="For redis and redlock: what a server retains after it was killed. none, the default: "
-        "nothing. everysec: all but the last second. always: everything.",
+        "nothing. everysec or always: everything. A power failure takes the last second from everysec.",
         json_schema_extra=_omit_default,
     )
     restarts: Literal["atOnce", "delayed"] = Field(
