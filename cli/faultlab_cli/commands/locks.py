@@ -45,7 +45,7 @@ def lock(
 ) -> None:
     """Run a command while holding a distributed lock, and stop it if the lock is lost.
 
-    The lock is held until the command and every process that it started have ended.
+    The lock is held until the command and every process that it started have ended. This needs Linux.
 
     Exits as flock does: with the command's own code, 1 (or -E) if the lock was not free in time, 69 if
     the backend or the command cannot be used; and 75 if the lock was lost and the command was

@@ -2,13 +2,11 @@
 
 import ctypes
 import os
-import sys
 from contextlib import suppress
 from typing import Final
 
 import psutil
 
-HAS_SUBREAPER: Final = sys.platform == "linux"
 _PR_SET_CHILD_SUBREAPER: Final = 36
 
 
@@ -20,30 +18,20 @@ def become_subreaper() -> None:
 
 
 class ProcessTree:
-    """All processes that this process starts from now on, and their descendants.
-
-    A subreaper sees all of them. Any other process sees an orphan only if `find_alive` was called while the
-    orphan's parent still ran.
-    """
+    """All processes that this process starts from now on, and their descendants. It must be a subreaper."""
 
     def __init__(self) -> None:
         # A shell that execs us may leave us children of its own, such as the `tee` of its log.
         self._inherited = set(psutil.Process().children())
-        self._known: list[psutil.Process] = []
 
     def find_alive(self) -> list[psutil.Process]:
-        """Returns the running processes, parents first, so a script is signalled before its next line.
-
-        Remembers them, so that they are still found after their parents have exited.
-        """
-        children = [child for child in psutil.Process().children() if child not in self._inherited]
-        found: dict[psutil.Process, None] = {}
-        for root in (*children, *self._known):
-            if root not in found:
+        """Returns the running processes, parents first, so a script is signalled before its next line."""
+        found: list[psutil.Process] = []
+        for child in psutil.Process().children():
+            if child not in self._inherited:
                 with suppress(psutil.Error):
-                    found |= dict.fromkeys([root, *root.children(recursive=True)])
-        self._known = [process for process in found if _is_running(process)]
-        return self._known
+                    found += [child, *child.children(recursive=True)]
+        return [process for process in found if _is_running(process)]
 
     def terminate(self) -> None:
         """Sends SIGTERM to each running process of the tree that we may signal, parents first."""

@@ -39,6 +39,11 @@ def run_locked(
     `lease`, `wait` and `at_most` are durations such as `10s`. Returns `conflict_code` if the lock was not
     free in time. Raises CliError for an invalid option, or if the backend or the command cannot be used.
     """
+    if sys.platform != "linux":
+        raise CliError(
+            "faultlab lock needs Linux: elsewhere a command could outlive its lock",
+            code=EXIT_UNAVAILABLE,
+        )
     lease_s = _parse_seconds("--lease", lease)
     wait_s = None if wait is None else _parse_seconds("--wait", wait)
     at_most_s = math.inf if at_most is None else _parse_seconds("--at-most", at_most)
@@ -46,15 +51,16 @@ def run_locked(
     # Otherwise gRPC prints a message to the terminal when the command is started.
     os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
     try:
-        with locker(backend, lease_s) as lock_client:
+        with locker(backend, lease_s, delay_restarts=True) as lock_client:
             tenure = lock_client.acquire(name, lease_s, wait_s)
             if tenure.token is not None:
                 environment["FAULTLAB_LOCK_TOKEN"] = str(tenure.token)
             try:
+                # A server may grant a lock and refuse its renewal, which would stop the job halfway.
+                tenure = lock_client.extend(tenure, lease_s)
                 outcome = _run_job(lock_client, tenure, command, environment, lease_s, at_most_s)
             finally:
-                with suppress(LockError):  # The lock is lost, or expires soon.
-                    lock_client.release(tenure)
+                _release(lock_client, tenure)
     except Busy as error:
         print(f"faultlab: {error}", file=sys.stderr)
         return conflict_code
@@ -66,6 +72,14 @@ def run_locked(
         print(f"faultlab: lost the lock and stopped the command: {outcome.abort_reason}", file=sys.stderr)
         return EXIT_LOCK_LOST
     return outcome.code
+
+
+def _release(lock_client: Locker, tenure: Hold) -> None:
+    """Releases the lock, and prints why if that fails. The lock then ends with its lease."""
+    try:
+        lock_client.release(tenure)
+    except LockError as error:
+        print(f"faultlab: could not release the lock: {error}", file=sys.stderr)
 
 
 def _run_job(
@@ -96,9 +110,12 @@ def _run_job(
     )
     with reader, writer, _forward_signals(writer.send), renewal:
         try:
-            return supervise(command, environment, grace_s, reader)
+            outcome = supervise(command, environment, grace_s, reader)
         except OSError as error:
             return JobResult(error=f"cannot supervise {command[0]}: {error.strerror}")
+    if outcome.abort_reason and renewal.error:
+        return outcome._replace(abort_reason=f"{outcome.abort_reason}: {renewal.error}")
+    return outcome
 
 
 @contextmanager

@@ -2,9 +2,9 @@
 
 `supervise` returns only when the whole job has ended, and the job is killed before its lease expires.
 
-On Linux the supervisor is a process of its own, so this also holds when `faultlab lock` is killed or paused.
-It is a subreaper, which neither `setsid` nor a double fork escapes. The job stays in the caller's process
-group and so keeps the terminal. Elsewhere the supervisor runs in the caller's process and polls the tree.
+The supervisor is a process of its own, so this also holds when `faultlab lock` is killed or paused. It is a
+subreaper of Linux, which neither `setsid` nor a double fork escapes. The job stays in the caller's process
+group and so keeps the terminal.
 """
 
 import math
@@ -19,7 +19,7 @@ from contextlib import suppress
 from multiprocessing.connection import Connection, Pipe
 from typing import Final, NamedTuple
 
-from faultlab_cli.lock.process_tree import HAS_SUBREAPER, ProcessTree, become_subreaper
+from faultlab_cli.lock.process_tree import ProcessTree, become_subreaper
 
 FORWARDED_SIGNALS: Final = tuple(
     getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT") if hasattr(signal, name)
@@ -68,8 +68,6 @@ def supervise(
 
     The job gets SIGTERM when it is aborted or has `grace_s` of its lease left, and SIGKILL within `grace_s`.
     """
-    if not HAS_SUBREAPER:
-        return _Supervisor(grace_s, messages).run(command, environment)
     become_subreaper()  # to inherit the job if the supervisor is killed
     tree = ProcessTree()
     results, result_writer = Pipe(duplex=False)
@@ -100,7 +98,7 @@ def main() -> None:
     """
     messages, results, grace_s, *command = sys.argv[1:]
     become_subreaper()
-    outcome = _Supervisor(float(grace_s), Connection(int(messages))).run(command, os.environ)
+    outcome = _Supervisor(float(grace_s), Connection(int(messages))).run(command)
     with suppress(BrokenPipeError):
         Connection(int(results)).send(outcome)
 
@@ -115,7 +113,7 @@ class _Supervisor:
         self._abort_reason = ""
         self._forwarded: set[int] = set()
 
-    def run(self, command: Sequence[str], environment: Mapping[str, str]) -> JobResult:
+    def run(self, command: Sequence[str]) -> JobResult:
         """Starts the command, forwards signals to it, and enforces the lease until the whole job has ended.
 
         Returns the exit code (128 + N after signal N) and the reason for an abort, if any. The command is not
@@ -126,13 +124,10 @@ class _Supervisor:
         if self._abort_reason:
             return JobResult(abort_reason=self._abort_reason)
         try:
-            child = subprocess.Popen(
-                command, env=environment, preexec_fn=_prepare_child if HAS_SUBREAPER else None
-            )
+            child = subprocess.Popen(command, preexec_fn=_prepare_child)
         except OSError as error:
             return JobResult(error=f"{command[0]}: {error.strerror}")
-        if HAS_SUBREAPER:
-            os.setsid()  # out of reach of Ctrl-Z, and of SIGKILL to the job's process group
+        os.setsid()  # out of reach of Ctrl-Z, and of SIGKILL to the job's process group
         while self._is_job_running(child) and child.returncode is None:
             for received in self._step():
                 if not received.from_terminal:
@@ -167,9 +162,6 @@ class _Supervisor:
 
         Reaps ended children, and sets `child.returncode`.
         """
-        if not HAS_SUBREAPER:
-            child.poll()
-            return bool(self._tree.find_alive())
         try:
             while (reaped := os.waitpid(-1, os.WNOHANG))[0]:
                 if reaped[0] == child.pid and child.returncode is None:

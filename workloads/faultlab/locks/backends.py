@@ -89,7 +89,11 @@ def _create_raft_lock(addresses: list[tuple[str, int]], timeout_s: float, **logi
     return RaftLock(addresses, timeout_s, **login)
 
 
-REDIS_OPTIONS: Final = {"tokens=counted": "count", "restarts=delayed": "delayed_restart"}
+REDIS_OPTIONS: Final = {
+    "tokens=counted": "count",
+    "restarts=delayed": "delayed_restart",
+    "restarts=atOnce": "restart_at_once",
+}
 
 SCHEMES: Final = {
     "redis": Backend(
@@ -121,11 +125,14 @@ SCHEMES: Final = {
 """The backends by URL scheme. Their libraries are imported on use."""
 
 
-def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
+def locker(
+    url: str, lease_s: float, timeout_s: float | None = None, *, delay_restarts: bool = False
+) -> Locker:
     """Creates a client of the lock backend that a URL names, for leases of `lease_s` seconds.
 
     The URL is `SCHEME://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]...][/DATABASE][?OPTION&...]`. `timeout_s` is
-    how long to wait for one reply; by default it is a fraction of the lease.
+    how long to wait for one reply; by default it is a fraction of the lease. `delay_restarts` makes
+    `restarts=delayed` the default of the lab's locks on Redis.
 
     Raises LockError for an invalid URL or lease, with a message that says what to write instead.
     """
@@ -146,13 +153,17 @@ def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
     addresses = [_parse_address(host, backend.port, masked_url) for host, _, _ in servers]
     # The database at the end of the URL applies to every server that names none.
     databases = [_parse_database(path or servers[-1][2], backend, scheme) for _, _, path in servers]
+    options = _parse_options(query, backend, scheme)
+    is_chosen = options.pop("restart_at_once", False) or "library" in options
+    if delay_restarts and "restarts=delayed" in backend.options and not is_chosen:
+        options["delayed_restart"] = True
     return backend.make(
         addresses,
         timeout_s if timeout_s is not None else min(lease_s * backend.timeout_share, 1.0),
         user=unquote(user) or None if at else None,
         password=unquote(password) if at else None,
         **({"databases": databases} if backend.has_databases else {}),
-        **_parse_options(query, backend, scheme),
+        **options,
     )
 
 

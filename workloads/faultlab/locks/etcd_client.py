@@ -29,7 +29,10 @@ class EtcdClient:
         self.RpcError = grpc.RpcError
         self.timeout_s = timeout_s
         """The reply timeout; it may be changed between requests."""
-        self._channel = grpc.insecure_channel(f"[{host}]:{port}" if ":" in host else f"{host}:{port}")
+        # gRPC would send even a request for 127.0.0.1 through `http_proxy`.
+        self._channel = grpc.insecure_channel(
+            f"[{host}]:{port}" if ":" in host else f"{host}:{port}", [("grpc.enable_http_proxy", 0)]
+        )
         self._call_options: dict[str, Any] = {}
         if password is not None:
             request = self.rpc.AuthenticateRequest(name=user or "", password=password)

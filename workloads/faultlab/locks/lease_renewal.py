@@ -7,7 +7,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import Final, Self
 
-from faultlab.locks.contract import Hold, Locker, Lost, Unsure
+from faultlab.locks.contract import Hold, Locker, LockError, Lost
 
 RENEWALS_PER_LEASE: Final = 3
 """Renewals per lease period, so that two may fail."""
@@ -42,6 +42,8 @@ class LeaseRenewer:
         After `at_most_s` the renewals stop, so that a hung holder does not keep the lock forever.
         """
         self.hold = hold
+        self.error: LockError | None = None
+        """Why the latest renewal failed, unless it succeeded or found the lock lost."""
         self._locker = locker
         self._lease_s = lease_s
         self._on_lost = on_lost
@@ -72,17 +74,19 @@ class LeaseRenewer:
     def _renew_periodically(self) -> None:
         """Extends the lease until the renewer is done or the lock is lost.
 
-        Retries after `RETRY_S` if unsure.
+        Retries after `RETRY_S` on any other error.
         """
         pause_s = self._lease_s / RENEWALS_PER_LEASE
         while not self._done.wait(pause_s):
             try:
                 self.hold = self._locker.extend(self.hold, self._lease_s)
+                self.error = None
                 self._on_extended(self.hold)
                 pause_s = self._lease_s / RENEWALS_PER_LEASE
             except Lost as error:
                 self._report_loss(str(error))
-            except Unsure:
+            except LockError as error:
+                self.error = error
                 pause_s = RETRY_S
 
     def _watch_expiry(self) -> None:

@@ -59,7 +59,7 @@ class _LibraryLock(Locker):
         try:
             yield
         except self._errors as error:
-            raise Unsure(f"no answer: {str(error) or type(error).__name__}") from error
+            raise Unsure(f"the request failed: {str(error) or type(error).__name__}") from error
 
     def _run_if_held(self, hold: Hold, lock: Any, action: Callable[[Any], bool]) -> None:
         """Calls `action` on the library's lock, and raises Lost unless it finds the lock still held."""

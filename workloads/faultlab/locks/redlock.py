@@ -29,7 +29,7 @@ from typing import Any, Final, Self
 
 from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, Lost
 from faultlab.locks.redlock_diagnostics import Diagnostics
-from faultlab.locks.redlock_variants import Variants
+from faultlab.locks.redlock_variants import RecentlyStarted, Variants
 from faultlab.locks.retry_delay import delay_range_s
 from faultlab.locks.servers import NoAnswer, Refused, Servers, is_success
 
@@ -185,7 +185,8 @@ class Redlock(Locker):
             self._diagnostics.check_lock_is_attainable(name, replies)
             raise Busy(f"{name} is held by somebody else")
 
-        if majority_replied:
+        recently_started = sum(isinstance(reply, RecentlyStarted) for reply in replies)
+        if len(replies) - _count_unknown(replies) + recently_started >= self._quorum:
             wait.majority_replied_at = now
             if now - wait.diagnosed_at > DIAGNOSE_EVERY_S:
                 wait.diagnosed_at = now

@@ -24,6 +24,10 @@ UPTIME_COMMAND: Final = ("INFO", "server")
 """The greeting that `Servers` must send on each new connection for `delayed_restart`."""
 
 
+class RecentlyStarted(Refused):
+    """The server has no vote yet. Unlike other refusals, this one ends by itself."""
+
+
 class Variants:
     """How the two options change an attempt to acquire the lock. With both off, it is plain Redlock."""
 
@@ -62,9 +66,10 @@ class Variants:
                 self._greetings[index] = greeting
                 self._up_since[index] = now - _parse_min_uptime_s(greeting)
         votes: list[Any] = []
-        for reply, up_since in zip(replies, self._up_since, strict=True):
+        for reply, up_since, greeting in zip(replies, self._up_since, self._greetings, strict=True):
             if now - up_since < lease_s and not isinstance(reply, Exception):
-                votes.append(Refused("it was started less than a lease ago"))
+                hidden = f", or hides its uptime ({greeting})" if isinstance(greeting, Exception) else ""
+                votes.append(RecentlyStarted(f"it was started less than a lease ago{hidden}"))
             else:
                 votes.append(reply)
         return votes

@@ -14,14 +14,17 @@ import psutil
 import pytest
 
 from faultlab.locks.servers import Servers
-from faultlab_cli.lock import supervisor
-from faultlab_cli.lock.supervisor import Abort, JobResult, Renewed, Signalled, supervise
+from faultlab_cli.errors import CliError
+from faultlab_cli.lock.runner import run_locked
+from faultlab_cli.lock.supervisor import Abort, JobResult, Renewed, Signalled, _Supervisor
 
 from tests.support.concurrently import concurrently
 from tests.support.platforms import needs_linux
 from tests.support.polling import wait_until
 from tests.support.sentences import Mentioning
 from tests.unit.workloads.locks.servers import free_port, redis
+
+pytestmark = needs_linux
 
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
 STUBBORN = 'trap "" TERM; echo $$; exec sleep 100'
@@ -44,7 +47,16 @@ def job(
 ) -> Iterator[tuple[psutil.Popen, psutil.Process]]:
     """`faultlab lock`, and the worker whose pid the script prints."""
     ask(port, "DEL", name)
-    command = [FAULTLAB, "lock", "-b", f"redis://127.0.0.1:{port}", "--lease", lease, name, "--"]
+    command = [
+        FAULTLAB,
+        "lock",
+        "-b",
+        f"redis://127.0.0.1:{port}?restarts=atOnce",
+        "--lease",
+        lease,
+        name,
+        "--",
+    ]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with psutil.Popen([*command, "sh", "-c", script], bufsize=0, start_new_session=True, **pipes) as lock:
         worker = psutil.Process(int(lock.stdout.readline()))
@@ -109,20 +121,57 @@ def _worker_is_killed_after(port: int, mishap: str) -> None:
 @pytest.mark.parametrize(
     ("message", "outcome"),
     [
-        (Renewed(float("inf")), JobResult(3)),
         (Renewed(0.0), JobResult(abort_reason=Mentioning("lease", "not be renewed"))),
         (Abort("gone"), JobResult(abort_reason="gone")),
         (Signalled(signal.SIGINT, from_terminal=True), JobResult(130)),
     ],
 )
-def test_without_a_subreaper_the_command_starts_only_under_a_valid_lease(
-    message: object, outcome: JobResult, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(supervisor, "HAS_SUBREAPER", False)
+def test_the_command_starts_only_under_a_valid_lease(message: object, outcome: JobResult) -> None:
     reader, writer = Pipe(duplex=False)
     with reader, writer:
         writer.send(message)
-        assert supervise(["sh", "-c", "exit 3"], os.environ, 1.0, reader) == outcome
+        assert _Supervisor(1.0, reader).run(["sh", "-c", "exit 3"]) == outcome
+
+
+def test_a_system_on_which_a_job_could_outlive_its_lock_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "platform", "darwin")
+    with pytest.raises(CliError, match="Linux"):
+        run_locked("nothing://", "job", ["true"], lease="1s", wait=None, at_most=None, conflict_code=1)
+
+
+def lock(url: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+    command = [FAULTLAB, "lock", "-b", url, *arguments]
+    return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+
+
+@pytest.mark.slow
+def test_a_server_that_has_just_started_gives_no_lock(tmp_path: Path) -> None:
+    with redis(port := free_port(), tmp_path):
+        refused = lock(f"redis://127.0.0.1:{port}", "--lease", "10m", "-n", "job", "--", "echo", "ran")
+    assert (refused.returncode, refused.stdout) == (69, "")
+    assert refused.stderr == Mentioning("started", "lease")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("option", ["restarts=atOnce", "client=redis-py"])
+def test_a_lock_that_cannot_be_renewed_starts_no_job(tmp_path: Path, option: str) -> None:
+    with redis(port := free_port(), tmp_path):
+        ask(port, "ACL", "SETUSER", "default", "-@scripting")
+        refused = lock(f"redis://127.0.0.1:{port}?{option}", "job", "--", "echo", "ran")
+    assert (refused.returncode, refused.stdout) == (69, "")
+    assert "permission" in refused.stderr
+
+
+@pytest.mark.slow
+def test_the_servers_error_is_shown_for_a_later_renewal_and_for_the_release(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    with redis(port := free_port(), tmp_path), job(port, "echo $$; exec sleep 100") as (locked, _):
+        ask(port, "ACL", "SETUSER", "default", "-@scripting")
+        assert locked.wait(30) == 75
+    release, loss = capfd.readouterr().err.splitlines()
+    assert release == Mentioning("release", "NOPERM")
+    assert loss == Mentioning("lost", "NOPERM")
 
 
 PARENT_DIES_DURING_THE_SEARCH = """
@@ -153,7 +202,6 @@ print(len(children(psutil.Process(), True)), len(missed))
 
 
 @pytest.mark.slow
-@needs_linux
 def test_a_worker_whose_parent_dies_while_it_is_looked_for_is_killed() -> None:
     command = [sys.executable, "-c", PARENT_DIES_DURING_THE_SEARCH]
     worker, left, missed = map(int, subprocess.check_output(command, timeout=60).split())

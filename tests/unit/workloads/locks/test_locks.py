@@ -23,7 +23,7 @@ from faultlab.locks.servers import Servers
 
 from tests.support.concurrently import concurrently
 from tests.support.deadlines import assert_in_time, retry_if_late
-from tests.support.platforms import require_namespaces
+from tests.support.platforms import needs_linux, require_namespaces
 from tests.support.polling import wait_until
 from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, store
@@ -169,6 +169,28 @@ def test_a_server_that_forgot_gives_the_lock_away_unless_it_stays_away_for_a_lea
             with locker(three.url(), LEASE_S, TIMEOUT_S) as other:
                 second = other.acquire("x", LEASE_S, 0.2)
             assert time.monotonic() < min(tenure.valid_until, second.valid_until), "two holders at once"
+
+
+@pytest.mark.slow
+def test_a_client_outwaits_a_server_that_has_just_started(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("faultlab.locks.redlock.TIMEOUT_S", 0.0)
+    port = free_port()
+    with (
+        redis(port, tmp_path),
+        locker(f"redis://127.0.0.1:{port}", 1.0, TIMEOUT_S, delay_restarts=True) as client,
+    ):
+        assert client.acquire("x", 1.0, None).name == "x"
+
+
+@pytest.mark.slow
+def test_etcd_is_reached_without_the_proxy(urls: dict[str, str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("grpc_proxy", f"http://127.0.0.1:{free_port()}")
+    for name in ("no_grpc_proxy", "no_proxy"):
+        monkeypatch.delenv(name, raising=False)
+    with locker(urls["etcd"], LEASE_S, TIMEOUT_S) as client:
+        client.release(client.acquire("proxied", LEASE_S, 0.0))
 
 
 def test_counted_tokens_go_back_where_servers_have_counted_apart(three: Trio) -> None:
@@ -433,9 +455,10 @@ def lock(*arguments: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.slow
+@needs_linux
 def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
     port = free_port()
-    url = f"redis://127.0.0.1:{port}"
+    url = f"redis://127.0.0.1:{port}?restarts=atOnce"
     with redis(port, tmp_path) as server:
         assert lock("-b", url, "job", "--", "sh", "-c", "echo done; exit 3").returncode == 3
         with locker(url, LEASE_S, TIMEOUT_S) as other:
@@ -470,6 +493,7 @@ def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@needs_linux
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
     signum: signal.Signals, urls: dict[str, str]
@@ -477,7 +501,7 @@ def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
     """The command takes its time to clean up, and exits as it likes."""
     name = f"signal-{signum}"
     script = "trap 'echo cleaning; read line; exit 7' TERM INT; echo ready; while :; do sleep 0.05; done"
-    command = [FAULTLAB, "lock", "-b", urls["redis"], name, "--", "sh", "-c", script]
+    command = [FAULTLAB, "lock", "-b", f"{urls['redis']}?restarts=atOnce", name, "--", "sh", "-c", script]
     with (
         subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
