@@ -14,7 +14,7 @@ from faultlab.systems import HOSTED
 from faultlab_cli.errors import CliError
 from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.options import make_output_option
-from faultlab_cli.outputs import check_file, check_folder
+from faultlab_cli.outputs import check_file, check_folder, check_replaceable
 from faultlab_cli.terminal.documents import Output
 
 _CAMPAIGN_OPTIONS = {
@@ -117,6 +117,7 @@ def simulate(
         raise typer.Exit(campaigns.replay(console, simulation.system, seed_case, folder, shrunk, output))
     if json_file is not None:
         check_file(json_file)
+        check_replaceable(json_file)
     campaign = campaigns.Campaign(
         simulation=simulation,
         seeds=range(first_seed, first_seed + seeds),

@@ -10,7 +10,9 @@ import msgspec
 
 from faultlab.contract.run import Verdict
 from faultlab.contract.summary import Summary
+from faultlab_cli.errors import CliError
 from faultlab_cli.maelstrom.document import TONES, WORLD
+from faultlab_cli.outputs import check_replaceable
 from faultlab_cli.resources.tables import print_columns
 from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE
 from faultlab_cli.terminal.console import PipedConsole
@@ -147,10 +149,11 @@ def write_list(results_folder: Path) -> Path | None:
         for test in reversed(tests[-MAX_TESTS_ON_PAGE:])
     ]
     try:
+        check_replaceable(results_folder / LIST_FILE)
         (results_folder / LIST_FILE).write_text(
             own_node.render_list(rows, len(tests) - len(rows)), encoding="utf-8"
         )
-    except OSError:
+    except (OSError, CliError):
         return None
     return results_folder / LIST_FILE
 

@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import VerdictDocument
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_file
+from faultlab_cli.outputs import check_file, check_replaceable
 from faultlab_cli.terminal.documents import Output, print_document
 
 JOB_SUMMARY_VARIABLE = "GITHUB_STEP_SUMMARY"
@@ -37,6 +37,8 @@ class CiReports:
         for path in (self.junit, self.summary):
             if path:
                 check_file(path)
+            if path and not _is_appended_to(path):
+                check_replaceable(path)
 
     def write(self, verdict: VerdictDocument, folder: Path, page: str | None = None) -> None:
         """Writes the requested JUnit and summary files for the run in the folder.

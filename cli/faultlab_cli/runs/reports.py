@@ -18,6 +18,7 @@ from faultlab.contract.run import Headline, RunList, RunSummary
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
+from faultlab_cli.outputs import check_folder
 from faultlab_cli.resources.tables import print_columns
 from faultlab_cli.runs import artifacts, ci, comparison
 from faultlab_cli.runs.artifacts import EXIT_CODES, HISTORY_FILE, REPORT_FILE, VERDICT_FILE
@@ -78,6 +79,7 @@ def fetch_report(
         run = _skip_refused(runs, run, console)
     before = None if compare_with is None else _fetch_earlier_run(operator, runs, run, compare_with)
     folder = out or _choose_default_folder(run)
+    check_folder(folder)
     artifacts.fetch(operator, f"/v1/runs/{run.uid}", run.files, folder)
     verdict = artifacts.read_verdict(folder)
     if verdict is None:
