@@ -39,7 +39,6 @@ def find_links(traces: Traces, probes_per_s: float = 0, until_s: float = math.in
     streams = Streams(traces, [end], probes_per_s)
     payloads: Counter[tuple[str, str, int, str]] = Counter()
     with_work: set[tuple[str, str, int, str]] = set()
-    with_http: set[tuple[str, str, int, str]] = set()
     for trace in streams.members:
         working_flows = _find_working_flows(traces, streams, trace, end)
         for (key, protocol), payload_bytes in trace.payload_bytes.items():
@@ -51,9 +50,7 @@ def find_links(traces: Traces, probes_per_s: float = 0, until_s: float = math.in
             payloads[link] += payload_bytes
             if key in working_flows:
                 with_work.add(link)
-            if protocol == "tcp" and key.port in trace.http_ports:
-                with_http.add(link)
-    links = [Link(*link, payloads[link], link in with_work, link in with_http) for link in sorted(payloads)]
+    links = [Link(*link, payloads[link], link in with_work) for link in sorted(payloads)]
     links.sort(key=lambda link: (link.carries_work, link.bytes), reverse=True)
     return tuple(links[:MAX_LINKS])
 

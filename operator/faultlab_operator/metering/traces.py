@@ -78,8 +78,6 @@ class Trace:
     """The largest number of connections that one reading had, by flow."""
     payload_bytes: Counter[tuple[FlowKey, str]] = field(default_factory=Counter)
     """The payload in both directions, by flow and protocol. Flows without any are left out."""
-    http_ports: set[int] = field(default_factory=set)
-    """The pod's ports from which it has sent an HTTP response."""
 
 
 class Traces:
@@ -147,8 +145,6 @@ class Traces:
             trace.connections[key] = max(trace.connections.get(key, 1), reported_flow.connections)
             if reported_flow.payload_bytes:
                 trace.payload_bytes[key, reported_flow.protocol] += reported_flow.payload_bytes
-            if reported_flow.is_http and not reported_flow.is_client:
-                trace.http_ports.add(reported_flow.port)
             by_size = key != _OVERFLOW_KEY and not self.are_partners(trace.pod, key.address)
             for count in reported_flow.counts:
                 shape = Shape(count.sent, count.size) if by_size else Shape(False, OTHER_SIZE)

@@ -65,5 +65,3 @@ class Link(msgspec.Struct, frozen=True, rename="camel"):
     """The payload in both directions while the link was watched. An estimate if the callee was very busy."""
     carries_work: bool
     """False if the link had only background traffic, such as heartbeats or health checks."""
-    is_http: bool | None = None
-    """Whether the callee sent an HTTP/1 response from this port. None in the runs of earlier versions."""

@@ -22,7 +22,7 @@ from tests.unit.operator.metering.test_analysis import (
 )
 
 
-def find(talks, seed=0, http_port=None, until_s=math.inf):
+def find(talks, seed=0, until_s=math.inf):
     """Measures until just after the load, as a run without faults does."""
     ticks, traces = readings_of([REQUESTS, *talks], seed), Traces()
     pods = [Pod(name, name, (name,), group) for name, group in GROUPS.items()]
@@ -33,7 +33,6 @@ def find(talks, seed=0, http_port=None, until_s=math.inf):
                 replace(flow_of(*key, messages), payload_bytes=sum(size for _, _, size in messages))
                 for key, messages in ticks[tick, name].items()
             ]
-            flows = [replace(flow, is_http=flow.port == http_port) for flow in flows]
             readings[name] = MeterReading(tuple(flows), tick == 0)
         traces.add(EPOCH + tick / 2, pods, readings)
     return links.find_links(traces, until_s=EPOCH + until_s)
@@ -43,7 +42,7 @@ def test_a_link_has_its_direction_port_and_bytes_and_is_only_between_members():
     others = [Talk(NODE, "db-0", 1), work("web-0", "192.0.2.1", 0.1), Talk("192.0.2.1", "web-0", 1)]
     refused = work("web-0", "queue", 0.1, sizes=(CONNECT, None))
     calls = [work("web-0", "db-0", 99, phase_s=0.1, port=5432)] * 10
-    assert find([*others, refused, *calls]) == (Link("web-0", "db-0", 5432, "tcp", 1300, True, False),)
+    assert find([*others, refused, *calls]) == (Link("web-0", "db-0", 5432, "tcp", 1300, True),)
 
 
 def test_the_calls_of_an_audit_after_the_last_period_are_no_work():
@@ -51,11 +50,6 @@ def test_the_calls_of_an_audit_after_the_last_period_are_no_work():
     talks = [work("web-0", "queue", 0.1, end_s=audit_s), work("web-0", "db-0", 0.02, start_s=audit_s)]
     assert [link.carries_work for link in find(talks)] == [True, True]
     assert [link.callee for link in find(talks, until_s=audit_s) if link.carries_work] == ["queue"]
-
-
-def test_a_link_is_http_only_if_its_port_sent_an_http_response():
-    calls = [work("web-0", "db-0", 0.2, port=port) for port in (80, 8080)]
-    assert {link.port: link.is_http for link in find(calls, http_port=80)} == {80: True, 8080: False}
 
 
 @pytest.mark.parametrize("source", ["192.0.2.1", NODE], ids=["a gateway", "masquerading"])
