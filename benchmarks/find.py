@@ -1,9 +1,9 @@
-"""What `faultlab find` finds within its default budget, and how soon. Results: docs/benchmarks.md.
+"""What `faultlab find` finds within ten minutes, and how soon. Results: docs/benchmarks.md.
 
     python benchmarks/find.py library --json results/benchmarks/find.json
     python benchmarks/find.py library --only kafka-acks-one --nemesis .venv/bin/faultlab
     python benchmarks/find.py shop [--context kind-faultlab]
-    python benchmarks/find.py apps --only FOLDER --disposable db [--fix web]
+    python benchmarks/find.py apps --only FOLDER [--fix web]
     python benchmarks/find.py compose --only FOLDER [--twin] [--first] [--optional redis]
     python benchmarks/find.py healthy
     python benchmarks/find.py files --only A.yaml B.yaml --repair env.BUG=none [--client client.py]
@@ -63,7 +63,7 @@ LIBRARY = (
 )
 HEALTHY = ("etcd-leader-partition", "raft-leader-partition", "mended-shop")
 SHOP = ROOT / "examples" / "shop"
-SHOP_SEARCH = ("shop", "--disposable", "cache", "--disposable", "database")
+SHOP_SEARCH = ("shop", "--allow-data-loss")
 NEMESIS = {"faults": ["partition", "kill", "pause", "clock"], "duration": "80s"}
 """The kinds that `find` tries too. The intervals are the default ones, and a run has about four faults."""
 OVERRUN_S = 400
@@ -240,8 +240,7 @@ class Bench:
                 repair.write_text(yaml.safe_dump(deployment))
         with self.deploy(app.name, dependencies):
             self.apply(app.name, app / "k8s.yaml")
-            permissions = [f"--disposable={name}" for name in self.options.disposable]
-            return self.measure_namespace([app.name, *permissions], app / "locustfile.py", repair)
+            return self.measure_namespace([app.name, "--allow-data-loss"], app / "locustfile.py", repair)
 
     def measure_compose(self, app: Path) -> Record:
         """Searches a Compose application, and runs its reproducers on the bug and on the repaired twin."""
@@ -340,7 +339,6 @@ def parse_options() -> argparse.Namespace:
     )
     parser.add_argument("--context", help="a cluster with the lab, instead of an embedded world")
     parser.add_argument("--calls", type=int, default=2, help="for a namespace: the limit with --continue")
-    parser.add_argument("--disposable", nargs="+", default=[], help="for apps: their stores")
     parser.add_argument("--fix", metavar="DEPLOYMENT", help="for apps: the alternative has FIXED=1 there")
     parser.add_argument("--twin", action="store_true", help="for compose: search the repaired twin")
     parser.add_argument("--first", action="store_true", help="for compose: stop at the first confirmation")

@@ -22,7 +22,7 @@ from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.loaded_run import load_run
 
 from common.arguments import file_argument
-from find import SHOP, Bench
+from find import SHOP, SHOP_SEARCH, Bench
 
 GOAL_S: Final = 5.0
 STEPS: Final = {
@@ -78,7 +78,7 @@ def search_shop(options: argparse.Namespace, folder: Path) -> Path:
     os.environ["FAULTLAB_HOME"] = str(folder / "home")
     bench = Bench(options, folder)
     with bench.deploy_shop():
-        bench.search("find", ["shop", "--locustfile", str(SHOP / "locustfile.py")], lambda _: False)
+        bench.search("find", [*SHOP_SEARCH, "--locustfile", str(SHOP / "locustfile.py")], lambda _: False)
     return folder / "find"
 
 

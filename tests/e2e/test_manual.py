@@ -133,7 +133,7 @@ def test_your_own_store(reader: Reader) -> None:
     await_ready(reader, "mine", 3)
     mine = {"NAMESPACE": "mine"}
     reader.type("kubectl label namespace NAMESPACE faultlab.dev/chaos=enabled", instead=mine)
-    reader.type("faultlab try NAMESPACE", instead=mine)
+    reader.type("faultlab try NAMESPACE --allow-data-loss", instead=mine)
     reader.type("faultlab run NAMESPACE-scenarios.yaml", instead=mine)
     (reader.folder / "mine.yaml").write_text(blocks("your-own-store.md", "yaml")[1])
     reader.type("faultlab run mine.yaml -n NAMESPACE", instead=mine)
