@@ -75,11 +75,11 @@ class Result:
         return "\n".join(map(escape_controls, self._iter_lines()))
 
     def _iter_lines(self) -> Iterator[str]:
-        """Yields the lines for a failed test's message: verdict, reasons, leads, proofs and the report's
-        path.
+        """Yields the lines for a failed test's message: verdict, reasons, proofs and the report's path.
+
+        They quote no logs, because pytest copies them into its JUnit file.
         """
         from faultlab_operator.judge.steady.catalog import AUDIT  # Slow to import.
-        from faultlab_operator.runs.lead import format_quotes, read_quotes
 
         document = self.document
         meaning = " (the run proves nothing, so it has not passed)" if self.inconclusive else ""
@@ -89,7 +89,6 @@ class Result:
         for check in document.checks:
             if check.check == AUDIT.name and check.result == "pass":
                 yield f"  {check.name}: {check.message}"
-        yield from format_quotes(read_quotes(self.folder, document))
         shown_proofs = []
         for check in document.checks:
             if (

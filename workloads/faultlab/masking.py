@@ -236,7 +236,7 @@ def split_secret(value: str) -> list[str]:
 
 
 def _split_into_fields(value: str) -> Iterator[str]:
-    """Yields what code may take out of a value: the strings of JSON, or the fields of `ann:a,bob:b`."""
+    """Yields what code may take out of a value: the strings of JSON, or the fields of `ann:a,bob=b`."""
     try:
         nodes = [json.loads(value)]
     except (ValueError, RecursionError):
@@ -248,8 +248,13 @@ def _split_into_fields(value: str) -> Iterator[str]:
         elif isinstance(node, str):
             yield node
             for entry in re.split(r"[,;|\n]", node):
-                # The host and path of a URL are no secrets, and its login is found by its context.
-                fields = [] if "://" in entry else [entry.partition(":")[2], *entry.split(":")]
+                _, is_url, address = entry.partition("://")
+                if is_url:
+                    # Its login is found by its context. The path of a webhook is its key.
+                    path = address[len(address.partition("/")[0]) :].strip()
+                    fields = [] if _ROUTE.fullmatch(path) else [path]
+                else:
+                    fields = [entry.partition(":")[2], entry.partition("=")[2], *entry.split(":")]
                 yield from (field.strip().strip("\"'") for field in fields)
 
 

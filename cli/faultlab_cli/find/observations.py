@@ -8,6 +8,7 @@ from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.pod_traffic import UNKNOWN_CALLER
 from faultlab.contract.run import CheckRecord, Verdict, VerdictDocument
+from faultlab.masking import PLACEHOLDER
 from faultlab_cli.runs.causes import describe_lead, describe_load_exception
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
@@ -353,7 +354,10 @@ def _classify_endpoints(
     unaffected = [
         endpoint
         for endpoint, count in served.most_common()
-        if count >= MIN_REQUESTS and endpoint not in affected and 0 < len(endpoint) <= MAX_TEXT
+        if count >= MIN_REQUESTS
+        and endpoint not in affected
+        and 0 < len(endpoint) <= MAX_TEXT
+        and PLACEHOLDER not in endpoint
     ]
     return unaffected, [endpoint[:MAX_TEXT] for endpoint, count in affected.items() if count > 1]
 

@@ -49,7 +49,7 @@ class CiReports:
         from faultlab_cli.runs import job_summary, junit
 
         if self.junit:
-            _write(self.junit, junit.render_verdict(verdict, folder))
+            _write(self.junit, junit.render_verdict(verdict))
         if self.summary:
             text = job_summary.render_verdict(verdict, folder, page, os.environ)
             _write(self.summary, text.encode())
@@ -162,7 +162,7 @@ class SeriesCiReports(CiReports):
         documents = []
         for name, result in self._collect_results().items():
             if result.verdict is not None:
-                documents.append(junit.render_verdict(result.verdict, result.folder))
+                documents.append(junit.render_verdict(result.verdict))
             else:
                 documents.append(junit.render_failure(name, result.error or "", datetime.now(UTC)))
         _write(self.junit, junit.merge_reports(documents))

@@ -1,4 +1,4 @@
-"""A run's Markdown summary for a CI job's page."""
+"""A run's Markdown summary for a CI job's page. It quotes no logs, since masking is never complete."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -20,7 +20,6 @@ from faultlab_operator.common.presentation import (
 )
 from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.judge.summary.stored import get_summary
-from faultlab_operator.runs.lead import format_quotes, read_quotes
 
 MARKS: Final[dict[Tone, str]] = {
     "held": "✅",
@@ -57,7 +56,7 @@ def render_verdict(
     """
     return "\n".join(
         [
-            *_iter_verdict_lines(upgrade_verdict(verdict), folder),
+            *_iter_verdict_lines(upgrade_verdict(verdict)),
             "",
             f"Report: {_format_report_link(folder / REPORT_FILE, page, environ)}",
             "",
@@ -84,8 +83,8 @@ def render_overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
     return "\n".join([*lines, "", ""])
 
 
-def _iter_verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
-    """Yields the Markdown lines of a verdict: its summary, leads, remedies, figures and checks."""
+def _iter_verdict_lines(verdict: VerdictDocument) -> Iterator[str]:
+    """Yields the Markdown lines of a verdict: its summary, remedies, figures and checks."""
     summary = get_summary(verdict)
     yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_escape(summary.title)}"
     yield from ("", f"**{_escape(summary.happened)}**")
@@ -96,8 +95,6 @@ def _iter_verdict_lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]
         yield from ("", explanation)
     if summary.why:
         yield from ("", _escape(summary.why))
-    if lead := format_quotes(read_quotes(folder, verdict)):
-        yield from ("", "### Where to look", "", *(f"    {escape_to_one_line(line)}" for line in lead))
     yield from _iter_remedy_lines(summary)
     yield from _iter_figure_lines(summary)
     tested = f" Tested: {'; '.join(verdict.programs.values())}" if verdict.programs else ""

@@ -8,7 +8,6 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
-from pathlib import Path
 from typing import Final, Literal, NamedTuple
 from xml.etree import ElementTree
 
@@ -21,7 +20,6 @@ from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import REMEDIES_HEADING
 from faultlab_operator.judge.steady.evidence import build_evidence_tables
 from faultlab_operator.judge.summary.stored import get_summary
-from faultlab_operator.runs.lead import format_quotes, read_quotes
 
 VALIDITY_CASE: Final = "the run counts"
 """The test case for run validity: the fault took effect, and there was enough load."""
@@ -52,14 +50,13 @@ class TestCase(NamedTuple):
     time_ms: float = 0.0
 
 
-def render_verdict(verdict: VerdictDocument, folder: Path | None = None) -> bytes:
-    """Renders the JUnit report of a run with a verdict. It quotes the lead in the run's `folder`, if any."""
+def render_verdict(verdict: VerdictDocument) -> bytes:
+    """Renders the JUnit report of a run with a verdict. It quotes no logs, since CI systems publish it."""
     began, ended = (datetime.fromisoformat(text) for text in (verdict.started_at, verdict.ended_at))
     if verdict.world == SIMULATION:
         began = ended  # The start is in virtual time, and the end in real time.
     summary = get_summary(verdict)
-    lead = format_quotes(read_quotes(folder, verdict)) if folder else []
-    summary_text = "\n".join([*_iter_summary_lines(verdict, summary), *lead])
+    summary_text = "\n".join(_iter_summary_lines(verdict, summary))
     properties = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
     properties |= {"title": summary.title, "tone": summary.tone, "happened": summary.happened}
     properties |= {f"figure.{figure.name}": f"{figure.value:.15g}" for figure in summary.figures}

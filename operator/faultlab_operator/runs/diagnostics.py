@@ -26,7 +26,7 @@ PUBLIC_VARIANTS: Final = {REPORT_FILE: PUBLIC_REPORT_FILE}
 The judge must write the variant whenever `has_private_files` is true. Otherwise such a request is refused.
 """
 
-WithheldReason = Literal["disabled", "noConsent", "forbidden", "unavailable", "limit"]
+WithheldReason = Literal["disabled", "noConsent", "forbidden", "unavailable", "limit", "secretUnreadable"]
 """Why logs or response bodies were not collected.
 
 - `disabled`: the Scenario's `spec.diagnostics` turns them off.
@@ -34,6 +34,7 @@ WithheldReason = Literal["disabled", "noConsent", "forbidden", "unavailable", "l
 - `forbidden`: the operator may not get `pods/log`.
 - `unavailable`: the API server, the kubelet or the load did not deliver them.
 - `limit`: the run has too many containers.
+- `secretUnreadable`: a Secret of the pod or of the load could not be read, so they could not be masked.
 """
 
 TerminationCause = Literal["exited", "oomKilled", "livenessProbe", "startupProbe", "gracePeriod", "fault"]

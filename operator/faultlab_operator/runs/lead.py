@@ -32,6 +32,7 @@ _WITHHELD: Final[dict[WithheldReason, str]] = {
     "forbidden": "the operator may not get pods/log",
     "unavailable": "they could not be fetched",
     "limit": "the run has too many containers",
+    "secretUnreadable": "they cannot be masked, because a Secret of the pod or of the load could not be read",
 }
 _SIGNALS: Final = {2: "SIGINT", 6: "SIGABRT", 7: "SIGBUS", 9: "SIGKILL", 11: "SIGSEGV", 15: "SIGTERM"}
 
@@ -138,14 +139,6 @@ def quote_lead(lead: Lead) -> list[Quote]:
     if lead.withheld_logs:
         quotes.append(Quote("Logs", f"not collected: {explain_withheld(lead.withheld_logs)}"))
     return quotes
-
-
-def format_quotes(quotes: list[Quote]) -> list[str]:
-    """Returns the quotes as unescaped lines of plain text."""
-    lines: list[str] = []
-    for quote in quotes:
-        lines += [f"{quote.label}: {quote.text}", *(f"  {detail}" for detail in quote.details)]
-    return lines
 
 
 def format_frame(frame: Frame) -> str:

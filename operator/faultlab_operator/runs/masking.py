@@ -1,7 +1,7 @@
 """The step that masks the text of a user's system on its way into a run's files.
 
-The load has masked what it knows, but only the operator sees the specs of pods that the Scenario did not
-create. Passing their values to the load would show them to the Scenario's author. No Secret is read here.
+The load has masked what it knows, but only the operator sees the specs and Secrets of pods that the Scenario
+did not create. Passing their values to the load would show them to the Scenario's author.
 """
 
 import re
@@ -16,7 +16,7 @@ import msgspec
 from faultlab.contract.load import ABORTS
 from faultlab.contract.users import USER_STOPPED
 from faultlab.history.operations import CAS_MISMATCH
-from faultlab.masking import PLACEHOLDER, Masker, replace_spans
+from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, replace_spans, split_secret
 from faultlab.printed_secrets import mask_printed
 from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.errors import StorageError
@@ -33,10 +33,11 @@ _KEYWORD: Final = re.compile(r"[A-Za-z]{1,16}")
 
 
 class RunMasker(Masker):
-    """Masks the secrets of a Scenario and of its systems' pods, and the further `values`.
+    """Masks the secrets of a Scenario and of its systems' pods, and the `values` of Secrets with their parts.
 
     Names that the run's files show anyway stay, also if one of them is a password: those of the pods, and
-    the `endpoints` that expectations refer to.
+    the `endpoints` that expectations refer to. Without `masks_plain_words`, so does a value such as `orders`,
+    which would take the name from the endpoint `/orders`.
     """
 
     def __init__(
@@ -46,12 +47,19 @@ class RunMasker(Masker):
         *,
         values: Iterable[str] = (),
         endpoints: Iterable[str] = (),
+        masks_plain_words: bool = False,
     ) -> None:
+        finder = SecretFinder() if masks_plain_words else SecretFinder().for_a_file()
+        # The short ones come first, so that the many parts of a large file crowd out no password.
+        for value in sorted(values, key=len):
+            value_finder = finder.for_a_file() if "\n" in value.strip() else finder
+            for part in split_secret(value):
+                value_finder.hide(part)
         in_pods = ManifestSecrets([pod.get("spec") for pod in pods])
         public = [secrets.public, *map(secrets.masker.mask, endpoints)]
         pod_names = " ".join([in_pods.public, *(pod["metadata"]["name"] for pod in pods)])
         private = [value for value in in_pods.values if value not in pod_names]
-        super().__init__([*values, *secrets.values, *private], secrets.masker.names, " ".join(public))
+        super().__init__([*secrets.values, *private, *finder.values], secrets.masker.names, " ".join(public))
         self._numbers: dict[str, int] = {}
         self._mask_cached = lru_cache(maxsize=4096)(self._mask_message)
 

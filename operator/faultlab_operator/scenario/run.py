@@ -157,7 +157,8 @@ class OngoingRun:
         """See `refresh_secrets`."""
         self.masker = RunMasker(secrets)
         """Masks what the run stores of its systems' text."""
-        self._masked_pod_count: int | None = None
+        self._masked_counts: tuple[int, int] | None = None
+        """How many pods and values of Secrets the masker knows."""
         entries = (*scenario.spec.expectations, *(scenario.spec.endpoint_timeouts or ()))
         self._endpoints = [entry.endpoint for entry in entries if entry.endpoint]
         self._secret_settings: tuple[str, ...] | None = None
@@ -188,13 +189,16 @@ class OngoingRun:
         """Brings `secrets` and `masker` up to date. Await this before anything of the run is stored."""
         if self._secrets_outdated:
             self.secrets = await asyncio.to_thread(ManifestSecrets, self._spec, self._secret_settings)
-            self._masked_pod_count = None
+            self._masked_counts = None
             self._secrets_outdated = False
         pods = self.diagnostics.list_pods()
-        if len(pods) != self._masked_pod_count:
-            self.masker = await asyncio.to_thread(RunMasker, self.secrets, pods, endpoints=self._endpoints)
+        values = self.diagnostics.list_secret_values()
+        if (counts := (len(pods), len(values))) != self._masked_counts:
+            self.masker = await asyncio.to_thread(
+                RunMasker, self.secrets, pods, values=values, endpoints=self._endpoints
+            )
             self.recorder.masker = self.masker
-            self._masked_pod_count = len(pods)
+            self._masked_counts = counts
 
     def note_load(self, name: str, status: LoadStatus | None) -> None:
         """Remembers what only the load knows, while its status is still available.

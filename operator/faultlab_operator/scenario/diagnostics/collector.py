@@ -25,8 +25,9 @@ from faultlab_operator.errors import KubeError, Refused
 from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.diagnostics import ContainerLog, WithheldReason
 from faultlab_operator.runs.masking import RunMasker
-from faultlab_operator.scenario.diagnostics.log_masking import build_mask, fetch_load_secrets, mask_lines
+from faultlab_operator.scenario.diagnostics.log_masking import build_mask, mask_lines
 from faultlab_operator.scenario.diagnostics.log_reader import LogReader, ReaderContext
+from faultlab_operator.scenario.diagnostics.pod_secrets import PodSecrets
 from faultlab_operator.scenario.diagnostics.responses import fetch_samples, save_responses
 from faultlab_operator.scenario.diagnostics.scope import DiagnosticsScope
 from faultlab_operator.scenario.diagnostics.storage import save_containers, save_logs
@@ -73,7 +74,7 @@ class DiagnosticsCollector:
         self._tasks: set[asyncio.Task[None]] = set()
         self._withheld: defaultdict[WithheldReason, set[str]] = defaultdict(set)
         self._load_pod: Object | None = None
-        self._load_secrets: list[str] | None = None
+        self._secrets = PodSecrets(services.kube, self._namespace)
         self._responses: list[ResponseSample] | WithheldReason = []
         self._listed_systems: set[Key] | None = None
         self._explained_count = 0
@@ -119,6 +120,10 @@ class DiagnosticsCollector:
     def list_pods(self) -> list[Object]:
         """Returns every pod that the run's systems have had so far."""
         return [pod.manifest for pod in self._pods.values()]
+
+    def list_secret_values(self) -> list[str]:
+        """Returns the values of the Secrets that the run's pods and its load use, as far as known."""
+        return list(self._secrets.values)
 
     def read_unmasked_logs(self) -> list[ContainerLog]:
         """Returns the logs so far, which must not be stored or shown. Another thread may call this."""
@@ -208,11 +213,10 @@ class DiagnosticsCollector:
         self._changed.set()
 
     def _on_load_pod(self, manifest: Object) -> None:
-        """Remembers a new load pod that is not terminating, so that its secrets are looked up again."""
+        """Remembers a new load pod that is not terminating, so that its Secrets are read."""
         is_new = self._load_pod is None or self._load_pod["metadata"]["uid"] != manifest["metadata"]["uid"]
         if is_new and not is_terminating(manifest):
             self._load_pod = manifest
-            self._load_secrets = None
             self._changed.set()
 
     def _start_readers(self, pod: TrackedPod) -> None:
@@ -259,15 +263,13 @@ class DiagnosticsCollector:
                 await self._changed.wait()
 
     async def _sync(self) -> None:
-        """Reads what the watch does not deliver: pods, the load's secrets and Events of failed probes.
+        """Reads what the watch does not deliver: pods, their Secrets and Events of failed probes.
 
         After `close`, also waits for the logs still being followed. Raises KubeError.
         """
         kube = self._services.kube
         await self._find_pods()
-        if (load_pod := self._load_pod) and self._load_secrets is None and self._scenario.spec.keeps_logs:
-            values = await fetch_load_secrets(kube, load_pod)
-            self._load_secrets = values if load_pod is self._load_pod else None
+        await self._secrets.fetch(filter(None, (*self.list_pods(), self._load_pod)))
         if (count := self._terminations.probed_count) > self._explained_count:
             # An Event keeps only its first and last time, so it is read after each termination.
             with suppress(Refused):
@@ -295,14 +297,20 @@ class DiagnosticsCollector:
         """
         self._context.buffer.trim()
         pods = {uid: pod for uid, pod in self._pods.items() if not self._is_leftover(pod)}
-        mask = build_mask(secrets, (pod.manifest for pod in pods.values()), self._load_secrets or ())
-        can_mask = self._load_pod is None or self._load_secrets is not None
+        mask = build_mask(secrets, (pod.manifest for pod in pods.values()), self._secrets.values)
+        # Any server may repeat what the load has sent it.
+        knows_load = self._load_pod is None or self._secrets.covers(self._load_pod)
+        maskable = {
+            uid for uid, pod in self._pods.items() if knows_load and self._secrets.covers(pod.manifest)
+        }
+        if not (isinstance(self._responses, str) or maskable >= self._responders):
+            self._responses = "secretUnreadable"
         logs: list[ContainerLog] = []
         for reader in self._readers.values():
             pod = reader.pod
             if not self._is_permitted(pod):
                 self._withheld["noConsent"].add(pod.name)
-            elif problem := reader.problem or (None if can_mask else "unavailable"):
+            elif problem := reader.problem or (None if pod.uid in maskable else "secretUnreadable"):
                 self._withheld[problem].add(pod.name)
             elif reader.raw.blocks or reader.raw.cut_after:
                 logs.append(_build_log(reader, mask))

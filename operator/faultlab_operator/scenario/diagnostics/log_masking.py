@@ -1,20 +1,15 @@
 """Turns a raw log into masked lines. This is slow, so it runs in a thread and only on what is kept."""
 
-import base64
 import re
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from functools import cache
 from typing import Final
 
 from faultlab.contract.spreadsheets import CONTROL_CHARACTERS
-from faultlab.masking import PLACEHOLDER, SecretFinder, split_secret
+from faultlab.masking import PLACEHOLDER
 from faultlab.printed_secrets import mask_printed
-from faultlab_operator.common.containers import list_containers
 from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.core.cache import Object
-from faultlab_operator.errors import NotFound
-from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.runs.diagnostics import LogLine
 from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.scenario.diagnostics.log_buffer import MAX_LINE_BYTES, RawLog, parse_timestamp
@@ -24,30 +19,11 @@ _COLOR: Final = re.compile(r"\x1b\[[0-9;]*m")
 _KEY_LINE: Final = re.compile(r"\s*+(?=.*[A-Z])[A-Za-z0-9+/=]{16,76}\s*")
 
 
-async def fetch_load_secrets(kube: KubeClient, load_pod: Object) -> list[str]:
-    """Returns the values that the load takes from Secrets, since a server may log them. Raises KubeError."""
-    keys: dict[str, list[str]] = {}
-    for container in list_containers(load_pod):
-        for variable in container.get("env") or ():
-            if reference := (variable.get("valueFrom") or {}).get("secretKeyRef"):
-                keys.setdefault(reference["name"], []).append(reference["key"])
-    values: list[str] = []
-    for name, secret_keys in keys.items():
-        with suppress(NotFound):
-            data = (await kube.get("Secret", load_pod["metadata"]["namespace"], name)).get("data") or {}
-            values += [base64.b64decode(data.get(key) or "").decode(errors="replace") for key in secret_keys]
-    return values
-
-
 def build_mask(
-    secrets: ManifestSecrets, pods: Iterable[Object], load_secrets: Iterable[str]
+    secrets: ManifestSecrets, pods: Iterable[Object], values: Iterable[str]
 ) -> Callable[[str], str]:
-    """Returns a function that masks the secrets of the Scenario, of the pods' specs and of the load."""
-    finder = SecretFinder()
-    for value in load_secrets:
-        for part in split_secret(value):
-            finder.hide(part)
-    masker = RunMasker(secrets, list(pods), values=finder.values)
+    """Returns a function that masks the secrets of the Scenario and of the pods, and Secrets' `values`."""
+    masker = RunMasker(secrets, list(pods), values=values, masks_plain_words=True)
 
     @cache
     def mask(text: str) -> str:

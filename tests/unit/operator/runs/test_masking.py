@@ -72,3 +72,9 @@ def test_a_torn_line_is_masked_too(tmp_path: Path) -> None:
     (tmp_path / "raw").write_bytes(b'{"key": "a"}\n{"error": "\xff Mk7Server')
     make_masker("Mk7Server").store_history(tmp_path / "raw", tmp_path / "history")
     assert (tmp_path / "history").read_text() == f'{{"key": "a"}}\n{{"error": "\ufffd {PLACEHOLDER}'
+
+
+def test_a_secrets_values_are_masked_in_a_history_except_for_a_word_that_names_an_endpoint():
+    masker = RunMasker(ManifestSecrets({}), values=["orders", "Mk7Mailer"])
+    assert masker.mask_data("GET /orders/Mk7Mailer") == "GET /orders/__MASKED__1__"
+    assert masker.mask_message("rejected: got Mk7Mailer") == "rejected: got __MASKED__"

@@ -3,7 +3,6 @@
 import io
 from collections.abc import Iterable
 from pathlib import Path
-from xml.etree import ElementTree
 
 import msgspec
 import pytest
@@ -193,12 +192,10 @@ def test_diagnostics_stay_text_and_stay_out_of_public_files(tmp_path: Path) -> N
         tmp_path, [ResponseSample(START + ENDS, "GET /", "status: 503", 503, "", f"BODYMARK{hostile}")], str
     )
     verdict = judge(tmp_path, [make_log("web-0", (12, make_trace(f"LOGMARK: {hostile}")))])
+    assert r"LOGMARK: <img src=x>[/bold]\x1b[2J" in (screen := render_screen(tmp_path, verdict))
+    assert "BODYMARK" in screen
     markdown = job_summary.render_verdict(verdict, tmp_path, None, {})
-    failure = ElementTree.fromstring(junit.render_verdict(verdict, tmp_path)).findtext(".//failure", "")
-    for output in (render_screen(tmp_path, verdict), markdown, failure, str(Result(verdict, tmp_path))):
-        assert r"LOGMARK: <img src=x>[/bold]\x1b[2J" in output
-        assert "BODYMARK" in output
-    assert all(line.startswith("    ") for line in markdown.splitlines() if "<img" in line)
+    assert "MARK" not in markdown + junit.render_verdict(verdict).decode() + str(Result(verdict, tmp_path))
     assert "<img src=x>" not in (tmp_path / "report.html").read_text()
     for marker, source in (("LOGMARK", "logs.json"), ("BODYMARK", "responses.json")):
         quoting = {path.name for path in tmp_path.iterdir() if marker in path.read_text()}

@@ -318,3 +318,39 @@ async def test_secrets_of_the_pod_and_of_the_load_are_masked(run: Run) -> None:
     run.put(load, "not part of the system")
     run.start()
     assert await run.finish() == {("web-0", 0): [f"{PLACEHOLDER} {PLACEHOLDER}"]}
+
+
+def _use_in(kind: str, **container: Any) -> dict[str, Any]:
+    return {kind: [{"name": "helper", **container}]}
+
+
+VARIABLE = {"name": "A", "valueFrom": {"secretKeyRef": {"name": "mail", "key": "key"}}}
+USES = {
+    "env of an init container": _use_in("initContainers", env=[VARIABLE]),
+    "envFrom of an ephemeral one": _use_in("ephemeralContainers", envFrom=[{"secretRef": {"name": "mail"}}]),
+    "volume": {"volumes": [{"name": "a", "secret": {"secretName": "mail"}}]},
+    "projection": {"volumes": [{"name": "a", "projected": {"sources": [{"secret": {"name": "mail"}}]}}]},
+}
+
+
+@pytest.mark.parametrize("use", USES)
+async def test_a_secret_is_masked_however_the_pod_gets_it(run: Run, use: str) -> None:
+    pod = build_pod()
+    pod["spec"] |= USES[use]
+    run.api.objects["mail"] = {"data": {"key": base64.b64encode(b"Mk7Mailer").decode()}}
+    run.put(pod, "GET /v1/Mk7Mailer/send")
+    run.start()
+    assert await run.finish() == {("web-0", 0): [f"GET /v1/{PLACEHOLDER}/send"]}
+    assert run.collector.list_secret_values() == ["Mk7Mailer"]
+
+
+@pytest.mark.parametrize("is_optional", [False, True])
+async def test_a_pod_whose_secret_cannot_be_read_leaves_no_text(run: Run, is_optional: bool) -> None:
+    pod = build_pod()
+    pod["spec"]["volumes"] = [{"name": "a", "secret": {"secretName": "gone", "optional": is_optional}}]
+    run.put(pod, "Mk7Mailer")
+    run.put(build_pod("web-1"), "harmless")
+    run.start()
+    assert (("web-0", 0) in (logs := await run.finish()), logs["web-1", 0]) == (is_optional, ["harmless"])
+    assert run.withheld == (() if is_optional else (WithheldLogs("secretUnreadable", ("web-0",)),))
+    assert read_responses(run.directory).withheld == (None if is_optional else "secretUnreadable")

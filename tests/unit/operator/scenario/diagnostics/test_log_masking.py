@@ -64,3 +64,20 @@ def test_message_about_a_secret_stays_readable(mask, line):
 
 def test_control_characters_are_replaced(mask):
     assert mask("a\x07\u202e\tb") == "a\ufffd\ufffd\tb"
+
+
+@pytest.mark.parametrize(
+    ("value", "printed"),
+    [
+        ("sunshine", "sunshine"),
+        ("p@ss w/rd7", "p%40ss%20w%2Frd7"),
+        ("[mail]\nrelay = Mk7Relay\nregion: Mk7Region\n", "Mk7Relay"),
+        ("first-Mk7Line\nsecond-Mk7Line\n", "second-Mk7Line"),
+        ("https://hooks.example/services/T0/Mk7Hook", "/services/T0/Mk7Hook"),
+    ],
+    ids=["a word", "URL-encoded", "a setting of a file", "a line", "the path of a webhook"],
+)
+def test_the_value_of_a_secret_needs_no_name_beside_it(value, printed):
+    assert (
+        build_mask(ManifestSecrets({}), (), [value])(f"failed for {printed}.") == f"failed for {PLACEHOLDER}."
+    )
