@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Final
 
-from faultlab.contract.labels import CHAOS
+from faultlab.contract.labels import CHAOS, LOAD
 from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
 from faultlab.text import join_names
 from faultlab_cli.discovery import vocabulary
@@ -247,7 +247,10 @@ def _add_stores(
         name = derive_store_name(group, inventory)
         plan.members += group
         plan.scenarios += build_store_scenarios(group, inventory, secrets)
-        if not (group[0].login.secret or name in secrets):
+        if secret := secrets.get(name, group[0].login.secret):
+            label = f"kubectl -n {inventory.namespace} label secret {secret} {LOAD}=enabled"
+            plan.prerequisites.append(f"Allow the lab to use the login of {name}: {label}")
+        else:
             plan.prerequisites.append(
                 f"No login for {name} shows in its settings; if it has one, add --login {name}=SECRET."
             )

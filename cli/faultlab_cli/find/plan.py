@@ -53,9 +53,10 @@ def describe_plan(
             if experiment.target == experiment.component:
                 shapes.setdefault(experiment.target, []).append(experiment.shape.name)
         yield from (f"    {workload}: {', '.join(names)}" for workload, names in shapes.items())
-        yield "    A worker may be paused before its kill, so that the kill meets a job."
         yield "    A workload gets longOutage, vanish and replace only if another workload calls it."
-        if not subject.missing_consent_to_replace:
+        if any(experiment.shape.kills for experiment in planned):
+            yield "    A worker may be paused before its kill, so that the kill meets a job."
+        if any(experiment.wait_s for experiment in planned):
             yield "    replace deletes a pod, and so ignores disruption budgets. So do vanish and coldStart."
     yield from (f"  {experiment.title}." for experiment in planned if not experiment.component)
     if budget and not subject.is_lock_comparison:

@@ -4,7 +4,7 @@ import pytest
 
 from faultlab_cli.errors import CliError
 
-from tests.support.sentences import assert_mentions
+from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.cli.discovery.objects import (
     Object,
     app,
@@ -391,6 +391,11 @@ def test_a_store_with_a_password_is_proposed_once_a_secret_is_named() -> None:
     for wrong in ("redis=mine", "r-redis", "r-redis=Not a name"):
         with pytest.raises(CliError, match=r"STORE=SECRET.*r-redis"):
             proposed(*bitnami_redis(), logins=(wrong,))
+
+
+def test_the_secret_of_a_login_needs_its_label() -> None:
+    plan = build_full_plan(inventory(*bitnami_redis()), logins=["r-redis=mine"])
+    assert Mentioning("label secret mine faultlab.dev/load=enabled") in plan.prerequisites
 
 
 def test_behind_a_service_a_primary_and_its_replicas_are_cut_off_together() -> None:

@@ -283,6 +283,8 @@ def test_the_plan_lists_what_it_leaves_out_with_the_options_to_paste(plan):
     text = plan([*cart, *deploy(AOF)]).output
     assert_mentions(text, "Service cart, port 8080", "writes nothing", "not restart cart and it")
     assert_mentions(text, "--disposable cart --disposable it", "kill: it", "clock: cart", "--allow-data-loss")
+    assert "ignores disruption budgets" not in text
+    assert "ignores disruption budgets" in plan([*cart, *deploy(AOF)], "--disposable", "it").output
 
 
 def test_an_unusual_port_does_not_send_the_load_to_the_store(plan):
