@@ -120,6 +120,12 @@ EQUIVALENTS: dict[str, tuple[str, dict[str, Any], str, dict[str, Any]]] = {
         "NetworkFault",
         {**EDGE, "loss": {"percent": "25"}},
     ),
+    "total-loss": (
+        "NetworkChaos",
+        {"action": "loss", "loss": {"loss": "100"}, **TO_SECOND},
+        "NetworkFault",
+        {**EDGE, "loss": {"percent": "100"}},
+    ),
     "bandwidth": (
         "NetworkChaos",
         {"action": "bandwidth", "bandwidth": {"rate": "125kbps"}, **TO_SECOND},

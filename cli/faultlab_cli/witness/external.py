@@ -75,12 +75,16 @@ def _make_no_traffic_result() -> Result:
 
 
 def _judge_cut(connections: Sequence[SeenConnection]) -> Result:
-    """Confirms a partition if some connections went unanswered and none was answered."""
+    """Confirms a partition if no connection was answered, and one that the hosts once accepted is stuck."""
     if answered := sum(connection.answered for connection in connections):
         return Result("mismatch", f"the hosts answered on {format_count(answered, 'connection')}")
-    if stuck := sum(connection.unanswered for connection in connections):
-        return Result("confirmed", f"the hosts did not answer on {format_count(stuck, 'connection')}")
-    return _make_no_traffic_result()
+    stuck = [connection for connection in connections if connection.unanswered]
+    if not stuck:
+        return _make_no_traffic_result()
+    text = f"the hosts did not answer on {format_count(len(stuck), 'connection')}"
+    if all(connection.is_new for connection in stuck):
+        return Result("inconclusive", f"{text}, but nothing shows that they answer without the fault")
+    return Result("confirmed", text)
 
 
 def _judge_delay(connections: Sequence[SeenConnection], claim: LinkClaim, directions: int) -> Result:

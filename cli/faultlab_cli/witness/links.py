@@ -2,11 +2,19 @@
 
 import itertools
 import math
+import secrets
 import statistics
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from faultlab_chaos.contract.traffic import MAX_DATAGRAM_BYTES, MAX_WAIT_MS, MIN_DATAGRAM_BYTES, Arrival
+from faultlab_chaos.contract.metering import MeterReadings, ReadMeters
+from faultlab_chaos.contract.traffic import (
+    BYPASS_PREFIX,
+    MAX_DATAGRAM_BYTES,
+    MAX_WAIT_MS,
+    MIN_DATAGRAM_BYTES,
+    Arrival,
+)
 from faultlab_cli.witness.claims import LinkClaim
 from faultlab_cli.witness.findings import (
     Z_SCORE,
@@ -39,6 +47,8 @@ _ETHERNET_BITS: Final = 14 * 8
 _MIN_SAMPLES: Final = 10
 _MIN_JITTER_MS: Final = 5.0
 _UNDISTURBED_SHARE: Final = 0.005
+_CONTROL_BYTES: Final = 331
+"""The size by which a meter tells the control's datagrams from the pod's own."""
 
 
 async def witness_link(
@@ -73,6 +83,10 @@ async def witness_link(
             _adjust_for_netem(claim, amounts or {}) or claim, MIN_DATAGRAM_BYTES + header_bytes
         )
         figures = summarize(await send(forth[0], count, gap_s), count, claim)
+        is_cut = claim.loss == 1 and not figures["received"]
+        if is_cut and not await _does_network_deliver(agents, forth[0], port):
+            reason = "a NetworkPolicy or a firewall may drop them even without a fault"
+            return Finding(subject, "inconclusive", f"{_describe_figures(figures)}, but {reason}", figures)
         if source.node != target.node and figures["received"] and (claim.delay_ms or not any(claim)):
             returned = await send(back[0], min(count, 100), gap_s)
             if returned:
@@ -90,6 +104,32 @@ async def witness_link(
         figures, claim, amounts or {}, same_clock=source.node == target.node
     )
     return Finding(subject, verdict, _describe_figures(figures) + remark + amounts_remark, figures)
+
+
+async def _does_network_deliver(agents: AgentClient, path: probes.Path, port: int | None) -> bool:
+    """Returns whether datagrams provably cross the network on a path that seems cut. Raises AgentError.
+
+    Faults drop packets inside a pod, and policies and firewalls outside. So the target's meter, which
+    precedes the pod's filters, sees what a fault drops on arrival. Marked datagrams pass a NetworkFault.
+    """
+    target = path.target
+    request = ReadMeters(f"witness-{secrets.token_hex(8)}", (target.ref,))
+    await agents.post(target.node, "/v1/meter", request, MeterReadings)
+    try:
+        controls = [
+            probes.Probe(path, marking, _MIN_SAMPLES, 1, _CONTROL_BYTES, source_port=port)
+            for marking in (b"", BYPASS_PREFIX)
+        ]
+        _, bypassed = await probes.send(agents, controls, 1000)
+        readings = await agents.post(target.node, "/v1/meter", request, MeterReadings)
+    finally:
+        await agents.post(target.node, "/v1/meter", ReadMeters(request.reader, ()), MeterReadings)
+    for reading in readings.pods.values():
+        for flow in reading.flows:
+            sizes = [count.size for count in flow.counts if not count.sent]
+            if flow.protocol == "udp" and flow.peer in path.source.addresses and _CONTROL_BYTES in sizes:
+                return True
+    return bool(bypassed)
 
 
 def judge_amounts(

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner
 
+from faultlab_chaos.contract.metering import Count, Flow, MeterReading, MeterReadings
 from faultlab_chaos.contract.observation import Observation, Observe
-from faultlab_chaos.contract.traffic import Arrival, Outcomes
+from faultlab_chaos.contract.traffic import BYPASS_PREFIX, Arrival, Outcomes
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.witness import claims, links, manifests, run
@@ -138,6 +139,29 @@ async def test_a_bandwidth_is_measured_once_its_buffer_is_used_up(
         found.append(await links.witness_link(cluster, *map(locate, cluster.pods), claim))
     assert [finding.verdict for finding in found] == verdicts
     assert mentions(found[0].measured, "too long", "buffer") == (verdicts[0] == "inconclusive")
+
+
+@pytest.mark.parametrize(
+    ("dropped_by", "verdict"),
+    [("the target", "confirmed"), ("a NetworkFault", "confirmed"), ("a NetworkPolicy", "inconclusive")],
+)
+async def test_a_partition_needs_proof_that_the_network_delivers(dropped_by, verdict, monkeypatch) -> None:
+    counts = [Count(False, 48, 5)]  # The pods' own datagrams.
+
+    async def send(_agents: Any, sent: list[probes.Probe], _wait_ms: int) -> list[list[Arrival]]:
+        counts.extend(Count(False, probe.size_bytes, 1) for probe in sent if dropped_by == "the target")
+        passes = dropped_by == "a NetworkFault"
+        return [[Arrival(0, 0, 0)] * (passes and probe.marking == BYPASS_PREFIX) for probe in sent]
+
+    async def read_meter(*_: object) -> MeterReadings:
+        flow = Flow("192.0.2.1", 0, False, tuple(counts), protocol="udp")
+        return MeterReadings({"pod-1": MeterReading((flow,))})
+
+    cluster: Any = FakeCluster({}, {})
+    cluster.post = read_meter
+    monkeypatch.setattr(probes, "send", send)
+    finding = await links.witness_link(cluster, *map(locate, cluster.pods), LinkClaim(loss=1))
+    assert finding.verdict == verdict
 
 
 class FakeCluster:

@@ -87,7 +87,7 @@ def answered(
 
 
 STUCK, IDLE = (
-    SeenConnection(HOST, 443, True, False, True, 0),
+    SeenConnection(HOST, 443, False, False, True, 1),
     SeenConnection(HOST, 443, False, False, False, 1),
 )
 CUT, SLOW = {"action": "partition"}, {"action": "delay", "delay": {"latency": "100ms"}}
@@ -98,6 +98,7 @@ CUT, SLOW = {"action": "partition"}, {"action": "delay", "delay": {"latency": "1
     [
         (CUT, "db.test", [STUCK], "confirmed"),
         (CUT, "db.test", [STUCK, answered(1)], "mismatch"),
+        (CUT, "db.test", [SeenConnection(HOST, 443, True, False, True, 0)], "inconclusive"),
         (CUT, "db.test", [IDLE], "inconclusive"),
         (CUT, "db.test:443", [STUCK, answered(1, port=80), answered(1, "192.0.2.8")], "confirmed"),
         (CUT, "0.0.0.0/0", [STUCK, answered(1, POD), answered(1, "127.0.0.1")], "confirmed"),
