@@ -30,7 +30,9 @@ from faultlab_cli.compose.symptoms import MISSING_TABLE, has_symptom
 from faultlab_cli.compose.translation import PUBLISHED_SUFFIX, Translation
 from faultlab_cli.compose.volumes import build_manifest
 from faultlab_cli.errors import CliError
+from faultlab_cli.find.fingerprints import read_folder_content
 from faultlab_cli.runs.runner import RunTarget
+from faultlab_operator.common.masking import mask_manifest
 
 MAX_COPIES: Final = 20
 REMOVAL_WAIT_S: Final = 60
@@ -88,6 +90,24 @@ class Copy:
         masker = Masker(self.translation.secret_finder.values, public=" ".join(self._project.services))
         setup = [f"{service}: {masker.mask(command, 'script')}" for service, command in self.setup]
         return replace(self._options, setup=setup)
+
+    def describe_inputs(self) -> object:
+        """Returns what the pod templates leave to Secrets or to Jobs, masked. Raises CliError."""
+        files = self.translation.volumes.files
+        services = {}
+        for name, service in self._project.services.items():
+            image = self.translation.workloads[name]["spec"]["template"]["spec"]["containers"][0]["image"]
+            if folder := self._builds.folders.get(name):
+                image = read_folder_content(image, folder).digest
+            settings = {
+                "image": image,
+                "env": service.get("environment"),
+                "command": [*(service.get("entrypoint") or ()), *(service.get("command") or ())],
+                "healthcheck": {"command": service.get("healthcheck", {}).get("test")},
+            }
+            services[name] = mask_manifest(settings)
+        configs = [text for name, text in files.configuration.items() if name.startswith("of configs.")]
+        return [services, files.digests, configs]
 
     def print_plan(self) -> None:
         """Prints what will run, how it differs from Compose's containers, and what it can reach."""

@@ -1,5 +1,6 @@
 """Reads the bind-mounted files of a project, without those that must stay on this machine."""
 
+import hashlib
 import io
 import os
 import re
@@ -51,6 +52,8 @@ class ProjectFiles:
         self._sizes: dict[Path, int] = {}
         self._total_bytes = 0
         self.withheld: set[str] = set()
+        self.digests: dict[str, str] = {}
+        """The SHA-256 of each file that was copied, by its path in the project."""
         self.configuration: dict[str, str] = {}
         """The text of each configuration file that was read, by its path in the project."""
 
@@ -71,6 +74,7 @@ class ProjectFiles:
         if contains_credential(path.name, content):
             self.withheld.add(name)
             return None
+        self.digests[name] = hashlib.sha256(content).hexdigest()
         if (is_named or _is_configuration(path)) and b"\0" not in content:
             self.configuration[name] = content.decode("latin-1")
             if path.suffix != ".py":  # In code, `host=my_db` names a variable.

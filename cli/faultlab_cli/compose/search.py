@@ -64,6 +64,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
                     known_secrets=copy.translation.secret_finder.values,
                     repeat_options=copy.public_options.arguments,
                     setup=copy.public_options.setup,
+                    copy_inputs=copy.describe_inputs(),
                     explain_server_errors=partial(copy.explain_server_errors, service),
                     check_services=copy.check_candidates,
                     start_afresh=None if keeps_running else partial(copy.start_afresh, service),
@@ -74,7 +75,8 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
             may_write = not command.continued or ((folder / RESULTS_FILE).exists() and not file.exists())
             if copy.was_started and may_write:
                 folder.mkdir(parents=True, exist_ok=True)
-                file.write_text(copy.translation.format_manifests(copy.policies), "utf-8")
+                manifests = copy.translation.format_manifests(copy.policies)
+                file.write_text(f"# Written by `faultlab find`.\n{manifests}", "utf-8")
 
 
 def _list_options(command: FindCommand) -> list[str]:

@@ -21,11 +21,11 @@ from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.discovery.proposals import check_workload_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.find.continuation import (
-    compute_fingerprints,
     describe_continuation,
     open_folder,
     read_results,
 )
+from faultlab_cli.find.fingerprints import compute_fingerprints
 from faultlab_cli.find.location import discover_subject, is_scenario_argument, locate_subject
 from faultlab_cli.find.observations import Observation
 from faultlab_cli.find.output import Output
@@ -104,6 +104,8 @@ class FindCommand:
     """Further options for the `faultlab run` that repeats a reproducer."""
     setup: Sequence[str] = ()
     """The commands that have prepared the copy, without secrets."""
+    copy_inputs: object = None
+    """What the copy is made of, without secrets."""
     explain_server_errors: Callable[[Mapping[str, int]], list[str]] = lambda _errors: []
     """Returns sentences on the requests of the trial that got a 5xx, given their statuses by name."""
     check_services: Callable[[], None] = lambda: None
@@ -141,7 +143,7 @@ class FindCommand:
                 if self.dry_run:  # Otherwise the summary has it.
                     lines += [f"Advice: {advice}" for advice in list_advice(subject)]
                 if self.dry_run and self.continued and earlier:
-                    fingerprints = compute_fingerprints(subject, self._list_load_options(), self.setup)
+                    fingerprints = self._compute_fingerprints(kube, subject)
                     lines.append(describe_continuation(self.continued, earlier, fingerprints))
                 for line in lines:
                     self._print(line)
@@ -277,15 +279,18 @@ class FindCommand:
             namespace = choose_namespace(source.applied, target.namespace, kube.namespace)
             yield kube, locate_subject(kube, namespace, source, has_one_user=is_embedded)
 
+    def _compute_fingerprints(self, kube: Kube, subject: Subject) -> dict[str, str]:
+        return compute_fingerprints(kube, subject, self._list_load_options(), self.setup, self.copy_inputs)
+
     def _begin(
-        self, subject: Subject, budget_s: float | None, earlier: Results | None
+        self, kube: Kube, subject: Subject, budget_s: float | None, earlier: Results | None
     ) -> tuple[Path, Results]:
         """Returns the search's folder, and its results with all that an earlier search contributes."""
         name = subject.source.written["metadata"]["name"][:38].rstrip("-.")
         seed = random.randrange(2**31) if self.seed is None else self.seed
         results = Results(name, seed, budget_s, notes=list(subject.source.notes))
         results.requires_complete = self.requires_complete
-        results.fingerprints = compute_fingerprints(subject, self._list_load_options(), self.setup)
+        results.fingerprints = self._compute_fingerprints(kube, subject)
         return open_folder(results, earlier, self.continued, self.out, self._print), results
 
     def _search(
@@ -297,7 +302,7 @@ class FindCommand:
         generator: LoadGenerator | None,
     ) -> int:
         """Runs the search, prints its summary, and returns the exit code. Heals everything in any case."""
-        folder, results = self._begin(subject, budget_s, earlier)
+        folder, results = self._begin(kube, subject, budget_s, earlier)
         is_new = not (folder / RESULTS_FILE).exists()
         output = Output(results, folder, self.console, self.junit)
         operator = OperatorPod(kube, self.target.lab_namespace)

@@ -3,7 +3,7 @@
 import hashlib
 import os
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path
 from typing import Final
@@ -12,53 +12,12 @@ import msgspec
 
 from faultlab.text import join_names
 from faultlab_cli.errors import CliError
+from faultlab_cli.find.fingerprints import TEMPLATES
 from faultlab_cli.find.results import RESULTS_FILE, Results
-from faultlab_cli.find.subject import Subject
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder
-from faultlab_operator.common.containers import list_containers
-from faultlab_operator.common.masking import mask_manifest
 
 MAX_RESULTS_BYTES: Final = 32 * 2**20
-
-
-def compute_fingerprints(
-    subject: Subject, generated_load: Sequence[str] = (), setup: Sequence[str] = ()
-) -> dict[str, str]:
-    """Returns digests of the images, the load and the rest of the Scenario. No secret goes into them.
-
-    A load that is yet to be generated is identified by `generated_load`, the options that shape it.
-    `setup` has the commands that prepare a copy.
-    """
-    images: dict[str, set[str]] = {}
-    for member in subject.build_data_rule().members:
-        used = images.setdefault(member.name, set())
-        for pod in member.pods:
-            used.update(container.get("image", "") for container in list_containers(pod))
-            # A tag may have been pushed again.
-            statuses = (pod.get("status") or {}).get("containerStatuses") or ()
-            used.update(status["imageID"] for status in statuses if status.get("imageID"))
-    spec = dict(mask_manifest(subject.source.applied)["spec"])
-    load = dict(spec.pop("load", None) or {})
-    for field in load.keys() & {"locustfile", "client"}:
-        # The list of the files that were not sent changes with any file nearby, such as the results.
-        load[field] = {**(load[field] or {}), "leftBehind": None}
-    if generated_load:
-        load["generated"] = list(generated_load)
-    namespace = subject.namespace
-    if subject.is_copy:  # Each copy may get another namespace, and its system is named after that.
-        namespace = ""
-        load["system"] = None
-        spec["systems"] = [system["spec"] for system in spec["systems"]]
-    parts = {"images": images, "load": load, "scenario": [namespace, spec]}
-    if setup:  # Without one, the digests are those of earlier versions.
-        parts["setup"] = list(setup)
-    if subject.optional:  # A fault that was survived under a looser bound has to be tried again.
-        parts["choice of --optional"] = sorted(set(subject.optional))
-    return {
-        name: hashlib.sha256(msgspec.json.encode(part, order="deterministic")).hexdigest()[:16]
-        for name, part in parts.items()
-    }
 
 
 def read_results(folder: Path) -> Results | None:
@@ -130,6 +89,7 @@ def _take_over(results: Results, earlier: Results, folder: Path) -> None:
     results.experiments = earlier.experiments
     results.workloads = earlier.workloads
     results.links = earlier.links
+    results.dropped_checks |= earlier.dropped_checks
     for finding in earlier.findings:
         results.add_note(f"Finding {finding.number} is from an earlier call.")
         if not os.path.exists(folder / finding.scenario):
@@ -138,8 +98,8 @@ def _take_over(results: Results, earlier: Results, folder: Path) -> None:
 
 def _find_obstacle(earlier: Results, fingerprints: dict[str, str]) -> str | None:
     """Returns why an earlier search cannot be continued on this subject, or None if it can."""
-    if earlier.fingerprints is None:
-        return "it is from version 0.4.0"
+    if earlier.fingerprints is None or TEMPLATES not in earlier.fingerprints:
+        return "an earlier version made it, and did not record all that it tested"
     parts = fingerprints | earlier.fingerprints
     changed = [f"the {part}" for part in parts if earlier.fingerprints.get(part) != fingerprints.get(part)]
     return f"{join_names(changed)} changed" if changed else None

@@ -456,6 +456,23 @@ def test_only_the_unset_variables_of_the_compose_file_are_named(monkeypatch) -> 
     assert [name for name in ("TYPO", "PRESENT", "canary") if name in output] == ["TYPO"]
 
 
+def test_a_copys_inputs_change_with_its_variables_and_files_but_not_its_path(cluster, monkeypatch) -> None:
+    def describe(folder: str, code: str = "pass", **variables: str) -> object:
+        Path(root, folder, "app").mkdir(parents=True, exist_ok=True)
+        monkeypatch.chdir(root / folder)
+        Path("app/main.py").write_text(code)
+        mount = {"type": "bind", "source": str(Path.cwd() / "app"), "target": "/app"}
+        find(web=WEB | {"volumes": [mount], "environment": {"DB_PASSWORD": "canary123", **variables}})
+        return cluster.searches.pop().copy_inputs
+
+    root = Path.cwd()
+    first = describe("first")
+    assert "canary123" not in str(first)
+    assert describe("second") == first
+    assert describe("first", "repaired()") != first
+    assert describe("first", REPAIRED="1") != describe("first", REPAIRED="0")
+
+
 def test_the_policy_precedes_every_pod_and_is_among_the_manifests(cluster: Cluster) -> None:
     find("--lab-namespace lab --out found", web=WEB)
     ((policy, earlier_workloads),) = cluster.policies

@@ -63,18 +63,20 @@ def test_a_second_call_finishes_the_rest_with_its_own_permissions(find, tmp_path
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("change", ["images", "load", "0.4.0"])
+@pytest.mark.parametrize("change", ["images", "load", "0.4.0", "0.6.0"])
 def test_a_search_of_something_else_begins_anew_and_overwrites_nothing(find, tmp_path, change):
     first, _ = find("--budget", "40s")
     file, objects = tmp_path / "nightly/find.json", SHOP
     if change == "0.4.0":
         file.write_text(file.read_text().replace('"fingerprints"', '"unknown"'))
+    if change == "0.6.0":
+        file.write_text(file.read_text().replace('"pod templates"', '"unknown"'))
     if change == "images":
         objects = json.loads(json.dumps(SHOP).replace("python:3.11", "python:3.12"))
     before = read_files(file.parent)
     second, result = find("--budget", "40s", *["--set=load.users=3"] * (change == "load"), objects=objects)
     (line, *_) = (line for line in result.output.splitlines() if "not continued" in line)
-    assert_mentions(line, change, "begins anew")
+    assert_mentions(line, "earlier version" if change[0] == "0" else change, "begins anew")
     assert (read_files(file.parent), list_screened(second)) == (before, list_screened(first))
     third, _ = find("--budget", "40s", *["--set=load.users=3"] * (change == "load"), objects=objects)
     assert list_screened(third) - list_screened(second)

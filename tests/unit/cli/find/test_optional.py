@@ -2,8 +2,9 @@
 
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
-from faultlab_cli.find.continuation import compute_fingerprints
+from faultlab_cli.find.fingerprints import compute_fingerprints
 from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.trials import TrialBuilder
 from faultlab_operator.faults.shapes import NO_ERRORS
@@ -37,9 +38,10 @@ def test_the_reproducer_of_an_optional_dependency_has_the_bound(tmp_path: Path) 
 
 def test_a_search_is_continued_only_with_the_same_optional_workloads() -> None:
     choices = ([], ["cache"], ["cache", "bank"], ["bank", "cache"])
-    none, one, two, reordered = (compute_fingerprints(replace(make_shop(), optional=o)) for o in choices)
+    kube = SimpleNamespace(origin="kind", find=lambda _: None)
+    subjects = [replace(make_shop(), optional=choice) for choice in choices]
+    none, one, two, reordered = (compute_fingerprints(kube, subject) for subject in subjects)
     assert none != one != two == reordered
-    assert none.keys() == {"images", "load", "scenario"}, "stored searches stay valid"
 
 
 def test_the_summary_lists_failing_endpoints_and_proposes_the_option_only_for_the_cache(
