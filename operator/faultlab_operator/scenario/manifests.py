@@ -11,7 +11,7 @@ from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import FOLLOW_MEMBERS
 from faultlab.contract.locustfile.masking import ENDPOINTS, SYSTEM_SECRETS
 from faultlab.contract.responses import NO_RESPONSE_BODIES
-from faultlab.contract.timeouts import TIMEOUTS
+from faultlab.contract.timeouts import DEFAULT_TIMEOUT_MS, TIMEOUTS
 from faultlab_operator.children.common import build_owner_reference
 from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.core import Cache, Key
@@ -26,7 +26,6 @@ from faultlab_operator.scenario.nemesis.spec import list_nemesis_faults, outline
 from faultlab_operator.scenario.nemesis.targets import draw_spec
 from faultlab_operator.scenario.raw.manifests import build_plain_spec, is_plain
 from faultlab_operator.scenario.resource import Scenario, SystemManifest
-from faultlab_operator.scenario.steady.guards import SILENT_START_S
 from faultlab_operator.scenario.steady.timeouts import get_timeouts
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.reference import SystemReference
@@ -164,7 +163,7 @@ def build_load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
     if any(change.is_for_workload and change.spec.replicas is not None for change in scenario.spec.changes):
         annotations[FOLLOW_MEMBERS] = "true"
     # A shorter `requestTimeout` changes nothing in the load.
-    if timeouts.endpoints_ms or timeouts.request_ms > SILENT_START_S * 1000:
+    if timeouts.endpoints_ms or timeouts.request_ms > DEFAULT_TIMEOUT_MS:
         annotations[TIMEOUTS] = msgspec.json.encode(timeouts).decode()
     return _build_owned_manifest(
         scenario, "LoadTest", get_load_name(scenario), spec, annotations=annotations or None

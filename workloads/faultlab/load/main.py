@@ -1,6 +1,7 @@
 """`faultlab-load --config FILE`: checks the configuration, then becomes Locust."""
 
 import argparse
+import math
 import os
 import socket
 import sys
@@ -65,8 +66,12 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
     sys.argv = ["locust", *_build_locust_arguments(config, options)]
     import_locust("locust.main")  # patches everything, so only after the checks
+    from locust import runners
     from locust.main import main as locust_main
 
+    # A worker would quit after a minute without its master by the wall clock, as when a laptop sleeps.
+    # It ends with its container anyway.
+    runners.MASTER_HEARTBEAT_TIMEOUT = math.inf  # type: ignore[assignment]
     locust_main()
 
 

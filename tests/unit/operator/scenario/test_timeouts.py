@@ -104,7 +104,11 @@ def test_mistakes_are_refused(entries: list[dict[str, str]], of_requests: bool, 
 
 @pytest.mark.parametrize(
     ("fields", "timeouts"),
-    [({}, msgspec.UNSET), ({"endpointTimeouts": [POLL]}, Timeouts(2000, {"GET /changes": 40_000}))],
+    [
+        ({}, msgspec.UNSET),
+        ({"requestTimeout": "9s"}, Timeouts(9000)),
+        ({"endpointTimeouts": [POLL]}, Timeouts(2000, {"GET /changes": 40_000})),
+    ],
 )
 def test_the_load_gets_the_timeouts_only_if_there_are_any(fields: dict[str, Any], timeouts: Any) -> None:
     metadata = {"name": "poll", "namespace": "shop", "uid": "1"}

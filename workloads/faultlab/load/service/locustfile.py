@@ -20,9 +20,11 @@ from locust.util.load_locustfile import is_shape_class, is_user_class
 from faultlab.contract.audits import TIMEOUT_VARIABLE, read_audit_timeout_s
 from faultlab.contract.load import LoadConfig, LoadStatus
 from faultlab.contract.locustfile.left_behind import append_misses
+from faultlab.contract.timeouts import Timeouts
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.routes import add_routes
 from faultlab.load.service import (
+    dead_peers,
     default_users,
     exceptions,
     hooks,
@@ -31,6 +33,7 @@ from faultlab.load.service import (
     own_settings,
     pytest_style,
     reconnecting,
+    response_times,
     secret_arguments,
     tls,
 )
@@ -181,6 +184,8 @@ def _load_classes() -> dict[str, Any]:
         user = default_users.create_default_user_class(CONFIG, _take_turn)
         return {user.__name__: user}
     own_settings.set_variables(CONFIG.locustfile, build_host(CONFIG))
+    dead_peers.install((CONFIG.timeouts or Timeouts()).longest_ms)
+    response_times.watch_sleeps()
     os.environ[TIMEOUT_VARIABLE] = str(math.ceil(AUDIT_TIMEOUT_S))
     names = own_file.import_globals(SOURCE, CONFIG.locustfile.env.get("PYTHONPATH", ""))
     users = {name: value for name, value in names.items() if is_user_class(value)}

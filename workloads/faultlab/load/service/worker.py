@@ -22,6 +22,7 @@ from faultlab.load.service.long_requests import LongRequests
 from faultlab.load.service.old_connections import REPORT_LAG_NS, OldConnections
 from faultlab.load.service.outcomes import classify_failure, describe_rejection, is_unanswered
 from faultlab.load.service.recorder import EndedRequest, Lane, RequestRecorder
+from faultlab.load.service.response_times import ResponseTimes, mark_resumed
 from faultlab.load.service.responses import Body, ResponseSampler, get_buffered_body
 from faultlab.load.service.settings import STOP_TIMEOUT_S
 from faultlab.load.service.user_log import UserLog
@@ -51,6 +52,7 @@ class UserState(msgspec.Struct):
     """What a user shares with the greenlets that it spawns."""
 
     user_class: str = ""
+    started_ns: int = 0
     lanes: list[Lane] = []
     intended_ns: int | None = None
     """When its next request is due, at a constant rate."""
@@ -60,6 +62,8 @@ class UserState(msgspec.Struct):
     """Whether Locust has asked it to stop."""
     task: str = ""
     """The qualified name of its current task."""
+    task_ns: int = 0
+    """When that task began."""
     active_ns: int = 0
     """When that task began, or its latest request ended."""
     after: PrecedingOutcome = "nothing"
@@ -74,6 +78,7 @@ class UserState(msgspec.Struct):
     def begin_task(self, name: str) -> None:
         """Notes that the user begins a task now, and forgets the previous task's request and error."""
         self.task, self.active_ns, self.after, self.latest, self.error = name, _now(), "nothing", None, None
+        self.task_ns = self.active_ns
 
 
 class OpenRequest(msgspec.Struct, eq=False):
@@ -125,13 +130,14 @@ class ServiceWorker(BaseWorker):
         """The greenlets of the first users, until each has begun a task."""
         recorder.setup_ended_ns = sys.maxsize
         self._users: dict[Any, UserState] = {}
-        self._no_user = UserState()
+        self._no_user = UserState(started_ns=start_ns)
         """The state for requests from outside any user, such as those of event hooks."""
         self._open: set[OpenRequest] = set()
         self._first_error: tuple[int, str] | None = None
         self._has_requested = False
         self._keeps_bodies = config.held_back and config.response_bodies is not False
         self._sampler = ResponseSampler()
+        self._response_times = ResponseTimes()
         self.reporting: dict[Any, OpenRequest] = {}
         """The request that the next event of a greenlet is about."""
         self._connections = OldConnections(config.members[0].host, config.members[0].client_port)
@@ -146,7 +152,7 @@ class ServiceWorker(BaseWorker):
         The first user moves the load from `starting` to `running`. The setup waits for a user that
         `runs_tasks`, unless others are at work already: a ramp would keep it from ending.
         """
-        user = self._users[greenlet] = UserState(user_class, active_ns=_now())
+        user = self._users[greenlet] = UserState(user_class, _now(), active_ns=_now())
         if runs_tasks and self._first_work_ns is None:
             self._starting.add(greenlet)
         self.log.record_start(user_class)
@@ -199,22 +205,29 @@ class ServiceWorker(BaseWorker):
     ) -> None:
         """Records a request, as the listener of Locust's `request` event.
 
-        A custom client's request is dated back by its `response_time`, and a request that was already
-        recorded is ignored.
+        A custom client's request is dated back by its `response_time` if that fits the clock, and otherwise
+        by the measured time. A request that was already recorded is ignored.
         """
         greenlet = getcurrent()
         request = self.reporting.pop(greenlet, None)
+        end_ns = _now()
+        resumed_ns = mark_resumed(greenlet, end_ns)
         if request is None:
             self.advance_setup()
             user = self.get_user(greenlet)
-            end_ns = _now()
-            begin_ns = max(end_ns - max(int((response_time or 0) * 1e6), 1), self._start_ns)
+            begin_ns = end_ns - self._response_times.choose_ns(
+                str(request_type),
+                int((response_time or 0) * 1e6),
+                max(end_ns - max(user.started_ns, user.task_ns, resumed_ns), 1),
+                limit_ns=end_ns - user.started_ns,
+                is_in_task=greenlet in self._users,
+            )
             request = OpenRequest("", "", user, begin_ns)
             earliest_ns = begin_ns - REPORT_LAG_NS
         elif request in self._open:
             self._open.remove(request)
             earliest_ns = request.begin_ns
-            end_ns = request.answered_ns or _now()
+            end_ns = request.answered_ns or end_ns
         else:
             return
         status = getattr(response, "status_code", None)
