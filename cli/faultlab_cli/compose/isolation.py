@@ -127,7 +127,7 @@ def enforce_policy(pods: Pods, policy: Document, lab_image: str) -> None:
             if not _wait_for(lambda: is_pod_ready(kube.get(f"{pods.path}/{name}")), START_TIMEOUT_S):
                 status = get_container_status(kube.get(f"{pods.path}/{name}")).get("state", "it has no node")
                 raise NotIsolated(f"the pod {name}, which tests its isolation, does not start ({status})")
-            return kube.get(f"{pods.path}/{name}")
+            return dict(kube.get(f"{pods.path}/{name}"))
 
         probe = {"httpGet": {"port": PORT}, "periodSeconds": 1, "failureThreshold": 1}
         listener = start(LISTENER, LISTENER_LABEL, "-m", "http.server", str(PORT), readinessProbe=probe)

@@ -85,7 +85,7 @@ def read_folder_content(image: str, folder: "Folder") -> FolderContent:
     ending = f"/{RESULTS_FILE}"
     searches = {file.source.parent for path, file in stage.files.items() if file and path.endswith(ending)}
     searches.discard(Path(folder.path).resolve())  # With `--out .`, the code is beside the results.
-    trees = [
+    trees: list[files.Tree] = [
         {path: file for path, file in tree.items() if file and searches.isdisjoint(file.source.parents)}
         for tree in (stage.files, *(install.files for install in stage.installs))
     ]
@@ -96,7 +96,7 @@ def read_folder_content(image: str, folder: "Folder") -> FolderContent:
         "base": [stage.base, stage.python, stage.user, stage.working_dir],
     }
     digest = _compute_digest([mask_manifest(settings), *map(files.fingerprint, trees)])
-    times = [file.source.stat().st_mtime for tree in trees for file in tree.values()]
+    times = [file.source.stat().st_mtime for tree in trees for file in tree.values() if file]
     return FolderContent(digest, int(max(times, default=0)))
 
 
