@@ -348,6 +348,10 @@ class FindCommand:
                     subject = subject.use_generated_load(supplied, generator.list_candidates())
                     results.notes += generator.notes
                     started = time.monotonic()
+                if generator and generator.unseen_jobs:
+                    results.dropped_checks["accepted work"] = (
+                        f"the audit cannot see how the jobs of {join_names(generator.unseen_jobs)} end"
+                    )
                 Search(
                     subject,
                     runner,

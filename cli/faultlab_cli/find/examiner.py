@@ -1,6 +1,7 @@
 """Runs one experiment until it is decided, and records its result. Every verdict is the judge's.
 
-A failure in a short run is a suspect, which a run with full periods confirms before any other fault.
+A failure is a suspect. It becomes a finding if a run of the same length without the fault lacks it, and a
+run with full periods fails the same check again. Both begin on a healthy subject, before any other fault.
 """
 
 import math
@@ -10,13 +11,20 @@ from typing import Final
 
 from faultlab.text import join_names
 from faultlab_cli.find.experiments import Experiment
-from faultlab_cli.find.findings import Findings
-from faultlab_cli.find.observations import UNRECOVERED_DOUBTS
+from faultlab_cli.find.findings import Findings, find_again
+from faultlab_cli.find.observations import UNRECOVERED_DOUBTS, Violation
 from faultlab_cli.find.repairs import Damaged, Repairs
 from faultlab_cli.find.results import ExperimentResult
 from faultlab_cli.find.session import OutOfTime, Run, Session
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.trials import PROMPT_RECOVERY_S, RECOVERY_S, Trial, TrialBuilder, build_leak_trial
+from faultlab_cli.find.trials import (
+    LASTING_CHECKS,
+    PROMPT_RECOVERY_S,
+    RECOVERY_S,
+    Trial,
+    TrialBuilder,
+    build_leak_trial,
+)
 from faultlab_operator.runs.resource_usage import Resource
 
 MAX_FULL_RUNS: Final = 2
@@ -73,11 +81,7 @@ class Examiner:
         """Runs an experiment and confirms its failure, unless it may not run or lacks the time."""
         result = self.results[experiment]
         full = self._build_trial(experiment)
-        trial = self._builder.shorten(full, experiment, self._session.control)
-        is_long = trial.timeline == full.timeline and self._session.estimate_s(trial) > RECOVERY_S
-        # If the last fault did damage, a long one probably does too, and to run it twice would take minutes.
-        if in_full or (is_long and self._session.health == "damaged" and self._session.fits(full)):
-            trial = full
+        trial = full if in_full else self._builder.shorten(full, experiment, self._session.control)
         if not self._session.fits(trial):
             return
         self._repairs.restore()
@@ -90,10 +94,19 @@ class Examiner:
 
     def examine_in_full(self, *, only_suspects: bool) -> None:
         """Gives a run with full periods to each experiment that a short run or an earlier call left open."""
+        self.suspect_survivors()
         for experiment, result in self.results.items():
             is_open = not (only_suspects or result.is_decided or result.outcome == "notTried")
             if (result.suspicion or is_open) and experiment not in self._run_in_full:
                 self.examine(experiment, in_full=True)
+
+    def suspect_survivors(self) -> None:
+        """Suspects each fault that passed only a short run, and caused an error that is now known to stay."""
+        for experiment, _, observation in self._session.history:
+            result = self.results.get(experiment)
+            has_caused = self._session.find_new_errors(observation.errors) & self._session.lasting_errors
+            if result and result.outcome == "survived" and result.shortened and has_caused:
+                self._suspect_damage(experiment)
 
     def explain_skip(self, experiment: Experiment) -> str:
         """Returns why a permitted experiment is not run even if there is time; empty if it is."""
@@ -129,57 +142,91 @@ class Examiner:
             self._examine_failure(run, full, predecessor)
         elif full.recovery_s is None and not UNRECOVERED_DOUBTS.isdisjoint(observation.doubts):
             result.suspicion = "the system was slow to recover, and no longer run showed whether it does"
-            self._decide(run, replace(full, recovery_s=RECOVERY_S + experiment.start_s), label="recovery")
+            patient = replace(full, recovery_s=RECOVERY_S + experiment.start_s)
+            if passed := self._follow_up(experiment, patient, "recovery"):
+                self._record(passed)
         elif observation.has_unsettled_work and result.suspicion:
             # Only a long wait tells a lost job from a backlog or a late redelivery.
             spare_s = self._session.get_time_left_s() - self._session.estimate_s(full) - RECOVERY_S
             wait_s = int(min(MAX_REDELIVERY_S, max(MIN_REDELIVERY_S, spare_s)))
             self._session.show(f"Accepted work was left unfinished. A full run will wait {wait_s} s for it.")
-            self._decide(run, replace(full, audit_timeout_s=wait_s))
+            if passed := self._follow_up(experiment, replace(full, audit_timeout_s=wait_s), "confirm"):
+                self._record(passed)
         elif run.has_passed:
             if was_suspect:  # Its damage may have shown only in a later run.
                 self._repairs.doubt_health()
-            self._check_for_damage(experiment)
+            self._check_for_damage(experiment, predecessor if self._began_damaged(run) else None)
             if not result.suspicion:
                 self._examine_growth(run)
         else:
-            if predecessor and (observation.shows_damage or observation.starts_failing):
+            if predecessor and (observation.shows_damage or self._began_damaged(run)):
                 self._suspect_damage(predecessor)
             self._check_for_damage(experiment, predecessor)
         self._session.save()
 
-    def _examine_failure(self, run: Run, full: Trial, predecessor: Experiment | None) -> None:
-        """Makes a finding of a failed run, after a run with full periods if it needs one."""
-        experiment, trial, observation = run
-        if not trial.short_periods or self._findings.is_explained(run):
+    def _began_damaged(self, run: Run) -> bool:
+        """Returns whether the run had new errors before its fault."""
+        return bool(self._session.find_new_errors(run.observation.errors_before))
+
+    def _follow_up(self, experiment: Experiment, trial: Trial, label: str) -> Run | None:
+        """Runs a trial that decides what an earlier run left open. Returns its run if that passes."""
+        self._run_in_full.add(experiment)
+        for _attempt in range(MAX_FULL_RUNS):
+            run = self._repairs.repeat(experiment, trial, label, f"In full: {trial.title}")
+            if run is None or run.has_passed:
+                return run
+            if run.observation.violations:
+                self._examine_failure(run, trial)
+                break
+        return None
+
+    def _examine_failure(self, run: Run, full: Trial, predecessor: Experiment | None = None) -> None:
+        """Assigns a failed run to the finding that explains it, or else decides whether it is a new one."""
+        experiment, _, observation = run
+        if self._findings.is_explained(run):
             self._record_failure(run)
             return
-        worst = observation.violations[0]
-        suspicion = f"a short run failed, and no full run has confirmed it ({worst.message})"
-        self.results[experiment].suspicion = suspicion
-        self._session.show(f"Suspected: {worst.message}")
-        if worst.is_proof and predecessor is None:  # Lost data is lost, however short the run was.
-            self._record_failure(run)
+        self._suspect(run)
         is_prompt = observation.has_recovered and (observation.recovery_s or 0) < PROMPT_RECOVERY_S / 2
         if is_prompt and full.recovery_s and self._builder.own_recovery_s is None:
             full = replace(full, recovery_s=PROMPT_RECOVERY_S + experiment.start_s)
         self._decide(run, full, predecessor)
 
-    def _decide(
-        self, sign: Run, full: Trial, predecessor: Experiment | None = None, label: str = "confirm"
-    ) -> None:
-        """Confirms a sign of a failure, rules it out, traces it to the fault before it, or leaves it open.
+    def _suspect(self, failure: Run) -> None:
+        """Records a failed run that nothing has confirmed yet."""
+        message = failure.observation.violations[0].message
+        self._record(failure)
+        self.results[failure.experiment].suspicion = f"a run failed, and that is not confirmed ({message})"
+        self._session.show(f"Suspected: {message}")
+
+    def _decide(self, sign: Run, full: Trial, predecessor: Experiment | None) -> None:
+        """Confirms a failure, shows that it needs no fault, traces it to the fault before, or leaves it open.
 
         `predecessor` was screened just before on the same pods, and its damage may have appeared late.
         """
         self._session.save()
+        self._run_in_full.add(sign.experiment)
         # Lost data needs no second run, so it is a finding even if the search is interrupted.
         is_finding = bool(sign.observation.proofs)
         try:
-            if self._reproduce(sign, full, predecessor, label):
+            trial = self._builder.build_baseline(full, sign.observation)
+            baseline = self._repairs.run_baseline(trial, sign.observation)
+            if baseline is None:
+                return
+            if any(violation.check not in LASTING_CHECKS for violation in baseline.violations):
+                is_finding = bool(sign.observation.proofs - baseline.proofs)
+                self._findings.stop_at_control(
+                    replace(trial, title="Run the system without faults"), baseline
+                )
+            self._session.usual_violations |= {(found.check, found.part) for found in baseline.violations}
+            sign = sign._replace(observation=self._session.discount(sign.observation))
+            if not sign.observation.violations:
+                self._session.show("That needs no fault.")
+                self._record(sign)
+            elif self._reproduce(sign, full, predecessor):
                 is_finding = False
-        except Damaged:  # It allows no second run.
-            is_finding = bool(sign.observation.violations)
+        except Damaged:  # It allows no further run, but a system that passed the first one now fails it.
+            is_finding |= self._session.health == "damaged"
             if predecessor:
                 self._suspect_damage(predecessor)
             raise
@@ -187,35 +234,45 @@ class Examiner:
             if is_finding:
                 self._record_failure(sign)
 
-    def _reproduce(self, sign: Run, full: Trial, predecessor: Experiment | None, label: str) -> bool:
-        """Runs the sign's fault in full, and if it passes also the one before. Returns whether one failed."""
+    def _reproduce(self, sign: Run, full: Trial, predecessor: Experiment | None) -> bool:
+        """Runs the sign's fault in full, and if it passes also the one before.
 
-        def repeats_sign(run: Run | None) -> bool:
-            return bool(
-                run and run.observation.violations and run.observation.proofs >= sign.observation.proofs
-            )
+        Returns whether a finding has come of that, which has all the lost data of the sign.
+        """
 
-        self._run_in_full.add(sign.experiment)
+        def explains_sign(run: Run | None) -> bool:
+            if run is None or self.results[run.experiment].outcome != "failed":
+                return False
+            return run.observation.proofs >= sign.observation.proofs
+
+        if sign.observation.proofs and not sign.trial.short_periods and sign in self._session.history:
+            return False  # It is a reproducer already.
+        seen = list(sign.observation.violations)
         for _attempt in range(MAX_FULL_RUNS):
-            run = self._confirm(sign.experiment, full, label)
-            if run is None or run.observation.violations:
-                return repeats_sign(run)
-            if not run.has_passed:
-                continue
-            if not sign.observation.violations or (
-                predecessor
-                and repeats_sign(self._confirm(predecessor, self._build_trial(predecessor), "trace"))
-            ):
-                self._record(run)
-                return True
-            predecessor = None
+            run = self._confirm(sign.experiment, full, "confirm", seen)
+            if run is None or self.results[sign.experiment].outcome == "failed":
+                return explains_sign(run)
+            if run.has_passed and predecessor:
+                if explains_sign(self._confirm(predecessor, self._build_trial(predecessor), "trace", seen)):
+                    self._record(run)
+                    return True
+                predecessor = None
+            seen += run.observation.violations
         return False
 
-    def _confirm(self, experiment: Experiment, trial: Trial, label: str) -> Run | None:
-        """Runs a trial with full periods, and makes findings of a failure. Returns None if it cannot run."""
+    def _confirm(self, experiment: Experiment, trial: Trial, label: str, seen: list[Violation]) -> Run | None:
+        """Runs a trial with full periods, and makes findings if it repeats one of the violations.
+
+        Returns None if it cannot run.
+        """
         run = self._repairs.repeat(experiment, trial, label, f"In full: {trial.title}")
         if run and run.observation.violations:
-            self._record_failure(run)
+            worst = run.observation.violations[0]
+            is_repeated = any(find_again(violation, run.observation) is worst for violation in seen)
+            if worst.is_proof or (is_repeated and not self._began_damaged(run)):
+                self._record_failure(run)
+            else:
+                self._suspect(run)
         return run
 
     def _check_for_damage(self, experiment: Experiment, predecessor: Experiment | None = None) -> None:
@@ -252,9 +309,7 @@ class Examiner:
             workloads = join_names(sorted({growth.workload for growth in growths}))
             result = self.results[experiment]
             result.suspicion = f"the resource usage of {workloads} grew, and a leak was not ruled out"
-            self._run_in_full.add(experiment)  # A plain run could not rule it out.
-            repeated = self._confirm(experiment, build_leak_trial(trial, growths), "leak")
-            if repeated and repeated.has_passed:
+            if self._follow_up(experiment, build_leak_trial(trial, growths), "leak"):
                 result.suspicion = None
                 for growth in growths:  # Every stall fills the same pools, give or take a few.
                     self._pool_sizes[growth.workload, growth.resource] = 1.1 * growth.level

@@ -18,7 +18,7 @@ _STALLED: Final = Explanation(
     "Reconnect, and discard a connection or a session after an error. Or exit, so that it is restarted.",
 )
 _UNSETTLED: Final = Explanation(
-    "Work that the service has accepted must finish, or report that it failed.",
+    "Work that the service has accepted must finish. Only work that met the fault may fail.",
     "Store a job together with its object, acknowledge it only once it is done, and retry it after an error.",
 )
 _BY_CHECK: Final[Mapping[str, Explanation]] = {

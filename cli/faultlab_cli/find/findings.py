@@ -1,7 +1,8 @@
 """Turns a failed run into a finding: tells it from earlier ones, shrinks its Scenario, and repeats it."""
 
+import contextlib
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NoReturn
 
 from faultlab.sim.shrink import shrink_list
 from faultlab_cli.find.experiments import Experiment
@@ -10,10 +11,11 @@ from faultlab_cli.find.lost_data import explain_lost_data
 from faultlab_cli.find.observations import Observation, Violation
 from faultlab_cli.find.repairs import Repairs
 from faultlab_cli.find.results import PAIR, ExperimentResult, Finding, Results
-from faultlab_cli.find.session import Run, Session
+from faultlab_cli.find.session import OutOfTime, Run, Session, Stopped
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import contains_faults, have_same_faults
 from faultlab_cli.find.trials import Trial
+from faultlab_operator.faults.shapes import Shape
 from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, RECOVERED
 
 CONFIRMATIONS: Final = 3
@@ -96,12 +98,26 @@ class Findings:
             if not failure.trial.short_periods and _can_improve(failure, known):
                 self._begin(known, failure)
         findings = [
-            self._find_known(failure, violation) or self.report(failure, violation)
+            self._find_known(failure, violation) or self._report(failure, violation)
             for violation in _select_reported(failure)
         ]
         return findings[0]
 
-    def report(self, failure: Run, violation: Violation) -> Finding:
+    def stop_at_control(self, trial: Trial, control: Observation) -> NoReturn:
+        """Raises Stopped for a run without faults that did not pass, after making a finding of a failure."""
+        # Requests that always fail are more often a mistake in the load than a finding. So is a derived
+        # audit that fails without faults: the service may remove its objects by design.
+        mistakes = ("errorRate", "audit") if self._subject.has_generated_load else ("errorRate",)
+        violation = next((found for found in control.violations if found.check not in mistakes), None)
+        if violation is None:
+            raise Stopped(f"the run without faults did not pass: {'; '.join(control.reasons)}")
+        if not any(found.check == violation.check and not found.faults for found in self._results.findings):
+            self._report(Run(Experiment(Shape("control"), "", trial.title, []), trial, control), violation)
+        with contextlib.suppress(OutOfTime):
+            self.refine()
+        raise Stopped("the system fails without any fault, so faults would show nothing new")
+
+    def _report(self, failure: Run, violation: Violation) -> Finding:
         """Adds a finding, and writes its Scenario. `refine` shrinks and repeats it later."""
         number = len(self._results.findings) + 1
         finding = Finding(
@@ -156,8 +172,8 @@ class Findings:
                 )
                 is_open = any(check.check == known.violation.check for check in observation.open_checks)
                 is_valid = observation.violations or (run.has_passed and not is_open)
-                if is_same and is_valid and observation is not known.first_failure:
-                    failures.append(_find_again(known.violation, observation) is not None)
+                if is_same and is_valid and observation.folder != known.first_failure.folder:
+                    failures.append(find_again(known.violation, observation) is not None)
             known.finding.failed = sum(failures)
             known.finding.runs = len(failures)
 
@@ -204,7 +220,7 @@ class Findings:
             smaller = trial.select_faults(kept)
             purpose = f"Shrink finding {number}: {smaller.title}"
             run = self._repairs.repeat(known.experiment, smaller, f"shrink-{number}", purpose)
-            if run and _find_again(known.violation, run.observation):
+            if run and find_again(known.violation, run.observation):
                 self._adopt(known, run)
                 return True
             passed.add(tuple(kept))
@@ -220,7 +236,7 @@ class Findings:
         """Makes a failed trial the finding's reproducer, and writes its file."""
         _, trial, observation = failure
         finding = known.finding
-        violation = _find_again(known.violation, observation) or known.violation
+        violation = find_again(known.violation, observation) or known.violation
         known.trial = trial
         known.reported = [violation]
         known.first_failure = observation
@@ -290,7 +306,7 @@ def _can_improve(failure: Run, known: _Known) -> bool:
     It is better than a short run of its own, and a mild fault is better than an outage that it explains.
     """
     experiment = failure.experiment
-    violation = _find_again(known.violation, failure.observation)
+    violation = find_again(known.violation, failure.observation)
     if violation is None:
         return False
     if experiment is known.experiment:
@@ -307,7 +323,7 @@ def _is_same_bound(first: Violation, second: Violation) -> bool:
     return (first.check, first.part, first.name) == (second.check, second.part, second.name)
 
 
-def _find_again(violation: Violation, observation: Observation) -> Violation | None:
+def find_again(violation: Violation, observation: Observation) -> Violation | None:
     """Returns the run's violation of the same check and part, in the same period if there is one."""
     same = [
         found

@@ -2,13 +2,14 @@
 
 from collections import Counter
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.pod_traffic import UNKNOWN_CALLER
 from faultlab.contract.run import CheckRecord, Verdict, VerdictDocument
 from faultlab.masking import PLACEHOLDER
+from faultlab.text import format_count
 from faultlab_cli.runs.causes import describe_lead, describe_load_exception
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
@@ -28,10 +29,11 @@ from faultlab_operator.judge.steady.catalog import (
     RESTARTS,
     WORK_RESUMES,
 )
+from faultlab_operator.judge.steady.evidence import describe_problems
 from faultlab_operator.judge.steady.periods import Period, Timeline
+from faultlab_operator.judge.steady.recovery import exceeds_error_rate
 from faultlab_operator.judge.steady.requests import MAX_TEXT, RequestClassifier, get_status_code
-from faultlab_operator.judge.steady.tally import Tally
-from faultlab_operator.judge.steady.wrong_responses import check_wrong_responses
+from faultlab_operator.judge.steady.tally import MAX_HEALTHY_ERROR_RATE, Tally
 from faultlab_operator.judge.windows import find_fault_windows, read_load_changes
 from faultlab_operator.runs.aftermath import LinkWork
 from faultlab_operator.runs.diagnostics import WithheldReason
@@ -55,7 +57,34 @@ UNRECOVERED_DOUBTS: Final = frozenset(
 """The doubts that say that a part of the system had not recovered when the run ended."""
 _DAMAGE_DOUBTS: Final = UNRECOVERED_DOUBTS | {doubts.POD_CRASHED.name, doubts.NEVER_SERVED.name}
 
-Health = Literal["healthy", "damaged", "unknown"]
+Health = Literal["healthy", "degraded", "damaged", "unknown"]
+"""A `degraded` system has errors that it did not have at first. They are too few or too late to fail a run
+like the first one, which may therefore just have missed them."""
+
+
+@dataclass(frozen=True)
+class Errors:
+    """The failures among some requests to a service."""
+
+    requests: int = 0
+    counts: Counter[str] = field(default_factory=Counter)
+    """The failed requests by their problem, such as `status 404`."""
+
+    def __add__(self, other: "Errors") -> "Errors":
+        return Errors(self.requests + other.requests, self.counts + other.counts)
+
+    def find_unusual(self, usual: "Errors") -> set[str]:
+        """Returns the problems that are more frequent than among the usual requests, beyond chance."""
+        return {
+            problem
+            for problem, count in self.counts.items()
+            if exceeds_error_rate(count, self.requests, usual.counts[problem] / max(usual.requests, 1))
+        }
+
+    def describe(self) -> str:
+        """Returns a clause such as `4 of 81 requests failed with status 502`."""
+        total = format_count(self.requests, "request")
+        return f"{self.counts.total():,} of {total} failed with {describe_problems(self.counts)}"
 
 
 class Violation(NamedTuple):
@@ -72,6 +101,8 @@ class Violation(NamedTuple):
     """The check with its endpoint and period, which tells two bounds on one figure apart."""
     is_unsettled: bool = False
     """Whether an audit failed because accepted work never finished, and not because data was lost."""
+    errors: Errors = Errors()
+    """The requests that broke the check, if any did."""
 
 
 class Traffic(NamedTuple):
@@ -105,13 +136,18 @@ class Observation:
     """The worst first."""
     reasons: Sequence[str] = ()
     doubts: Sequence[str] = ()
+    has_gaps: bool = False
+    """Whether the run has a doubt or an undecided check, and so could not have passed."""
+    load_s: float = 0.0
+    errors: Errors = Errors()
+    errors_before: Errors = Errors()
+    errors_after: Errors = Errors()
+    """A service's errors in the whole run, before the first fault, and from a second after the last heal."""
     has_recovered: bool = False
     """Whether a service was seen to be back to normal, also behind its front door."""
     has_audit: bool = False
     audit_s: float = 0.0
     """How long the audits took, which includes their wait for the workers."""
-    has_correct_responses: bool = False
-    """Whether responses had a 2xx status, and the load accepted them all."""
     has_leader: bool = False
     members: int = 0
     seconds_per_fault: float = 0.0
@@ -138,9 +174,8 @@ class Observation:
     """The checks that could not be measured, if nothing else made the run Inconclusive."""
     is_down: bool = False
     """Whether the system's pods never became ready, or most operations failed on a machine that kept up."""
-    starts_failing: bool = False
     ends_failing: bool = False
-    """Whether a service's requests failed or hung before the first fault, and in the run's last seconds."""
+    """Whether a service's requests failed or hung in the run's last seconds."""
     ends_logged_out: bool = False
     """Whether requests failed in the run's last seconds, and all of them with 401 or 403."""
     recovery_s: float | None = None
@@ -182,7 +217,16 @@ def observe(
     sent = Counter(operation.key for operation in run.operations if before.contains(operation.start))
     recovery_ms = verdict.service.recovery_ms if verdict.service else None
     ending = (timeline.end_ns - round(OBSERVATION_S * NS_PER_S), timeline.end_ns)
-    ends_failing = bool(verdict.service) and _is_failing(requests, *ending)
+    healed_ns = max((fault.window.end_ns for fault in timeline.faults), default=timeline.end_ns)
+
+    def count_errors(start_ns: int, end_ns: int) -> Errors:
+        if not (verdict.service and 0 <= start_ns < end_ns):
+            return Errors()
+        tally = Tally(Period.between(start_ns, end_ns), requests)
+        return Errors(tally.total, tally.problems)
+
+    last = count_errors(*ending)
+    ends_failing = last.counts.total() > MAX_HEALTHY_ERROR_RATE * last.requests
     unaffected_endpoints, failed_endpoints = _classify_endpoints(requests, timeline, verdict)
     own_cores = next((period.own_cores for period in verdict.cpu if period.name == "before"), 0)
     has_resumed = any(check.check == WORK_RESUMES.name and check.result == "pass" for check in verdict.checks)
@@ -193,13 +237,16 @@ def observe(
         violations=_list_violations(verdict),
         reasons=verdict.reasons,
         doubts=verdict.doubts,
+        has_gaps=bool(verdict.doubts) or any(check.result == "unknown" for check in verdict.checks),
+        load_s=timeline.end_ns / NS_PER_S,
+        errors=count_errors(timeline.start_ns, timeline.end_ns),
+        errors_before=count_errors(timeline.start_ns, timeline.onset_ns),
+        errors_after=count_errors(healed_ns + NS_PER_S, timeline.end_ns),
         has_recovered=bool(verdict.service and verdict.service.recovered)
         and all(check.result == "pass" for check in verdict.checks if check.check in AFTERMATH_CHECKS),
         has_audit=any(check.check == "audit" for check in verdict.checks),
         audit_s=sum(check.time_ms for check in verdict.checks if check.check == "audit") / 1000,
         has_unsettled_work=any(check.unsettled for check in verdict.checks),
-        has_correct_responses=bool(verdict.service)
-        and check_wrong_responses(requests, timeline).result == "pass",
         has_leader=verdict.leader_before is not None or verdict.leader_after is not None,
         members=len(record.members.get(record.system_under_load, ())),
         seconds_per_fault=_estimate_seconds_per_fault(run, sent, before),
@@ -218,9 +265,8 @@ def observe(
         ],
         open_checks=_list_open_checks(verdict),
         is_down=_is_down(run, verdict),
-        starts_failing=bool(verdict.service) and _is_failing(requests, timeline.start_ns, timeline.onset_ns),
         ends_failing=ends_failing,
-        ends_logged_out=ends_failing and _is_logged_out(requests, Period.between(*ending)),
+        ends_logged_out=ends_failing and last.counts.keys() <= {"status 401", "status 403"},
         recovery_s=None if recovery_ms is None else recovery_ms / 1000,
         failover_s=None if verdict.failover_ms is None else verdict.failover_ms / 1000,
         per_second=sent.total() / before.seconds if sent else 0.0,
@@ -232,17 +278,6 @@ def observe(
             operation.key or "" for operation in run.operations if get_status_code(operation) == 429
         },
     )
-
-
-def _is_failing(requests: RequestClassifier, start_ns: int, end_ns: int) -> bool:
-    """Returns whether more requests failed or hung in that time than in a healthy service."""
-    return 0 <= start_ns < end_ns and Tally(Period.between(start_ns, end_ns), requests).is_unhealthy
-
-
-def _is_logged_out(requests: RequestClassifier, period: Period) -> bool:
-    """Returns whether requests failed in the period, and all of them for their credential."""
-    statuses = {get_status_code(request.operation) for request in requests.select(period) if request.failed}
-    return bool(statuses) and statuses <= {401, 403}
 
 
 def _is_down(run: RecordedRun, verdict: VerdictDocument) -> bool:
@@ -271,9 +306,19 @@ def _list_violations(verdict: VerdictDocument) -> list[Violation]:
             is_proof(check),
             check.name,
             check.unsettled,
+            _count_offenders(check),
         )
         for check in sorted(counted, key=_rank_severity)
     ]
+
+
+def _count_offenders(check: CheckRecord) -> Errors:
+    """Returns the requests in a check's evidence, which has the form of `collect_evidence` if it has any."""
+    errors = Errors()
+    if isinstance(check.evidence, dict) and "requests" in check.evidence:
+        for endpoint in check.evidence["endpoints"]:
+            errors += Errors(endpoint["of"], Counter(endpoint["problems"]))
+    return Errors(max(errors.requests, check.operations), errors.counts)
 
 
 def _list_open_checks(verdict: VerdictDocument) -> list[CheckRecord]:

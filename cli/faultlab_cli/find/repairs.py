@@ -1,7 +1,6 @@
 """Keeps a running subject healthy between the faults of a search."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import Final
 
 from faultlab.text import join_names
@@ -11,7 +10,7 @@ from faultlab_cli.find.observations import Health, Observation
 from faultlab_cli.find.results import Results
 from faultlab_cli.find.session import OutOfTime, Run, Runner, Session, Stopped
 from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.trials import ShortPeriods, Trial, TrialBuilder
+from faultlab_cli.find.trials import Trial, TrialBuilder
 
 MAX_HEALTH_CHECKS: Final = 3
 """How many runs in a row may leave the health unknown before the search stops."""
@@ -56,7 +55,7 @@ class Repairs:
             self._check_health("Check that the system is healthy")
             if self._session.health == "unknown":
                 raise Stopped(f"it is unknown whether the system is healthy ({self._reason})")
-        return self._session.health == "damaged"
+        return self._session.health != "healthy"
 
     def restore(self) -> None:
         """Returns once the subject is known to be healthy, and repairs it if need be.
@@ -76,12 +75,20 @@ class Repairs:
             restarted = self._choose_restarts()
             obstacle = self._restart(restarted)
         if not obstacle:
+            # A restart leaves the stores as they are, so only a new copy is fresh without proof.
+            self._session.is_fresh = self._subject.start_afresh is not None
             self._check_after_restart(restarted)
         if self._session.health == "unknown":
             raise Damaged(f"it is unknown whether a restart has repaired the system ({self._reason})")
+        reason = self._reason or "it had not recovered when the run ended"
+        obstacle = obstacle or self._explain_refusal() or "a restart did not help"
         if self._session.health == "damaged":
-            reason = self._reason or "it had not recovered when the run ended"
-            raise Damaged(f"the system stays damaged ({reason}), and {obstacle or 'a restart did not help'}")
+            raise Damaged(f"the system stays damaged ({reason}), and {obstacle}")
+        if self._session.health == "degraded":
+            raise Damaged(
+                f"the system has errors that it did not have before the faults ({reason}). Only a healthy "
+                f"system can show whether they need a fault, but {obstacle}"
+            )
         self._session.record_repair(self._session.get_elapsed_s() - started_s)
         if not self._subject.is_copy:  # A reproducer starts a copy of its own.
             self._results.add_note(_RESTART_NOTE)
@@ -91,12 +98,36 @@ class Repairs:
 
         Returns None if it lacks the time.
         """
-        if not self._session.fits(trial):
-            return None
-        self.restore()
-        if not self._session.fits(trial):
+        if not self._restore_for(trial):
             return None
         return self._session.apply(experiment, trial, label, purpose)
+
+    def run_baseline(self, trial: Trial, failed: Observation) -> Observation | None:
+        """Runs a trial without faults, to compare a failed run with. Returns None if that is undecided.
+
+        What resembles the failure may be left over from a fault, so only a fresh subject can prove it usual.
+        """
+        problems = {problem for violation in failed.violations for problem in violation.errors.counts}
+        for _ in range(MAX_HEALTH_CHECKS):
+            if not self._restore_for(trial):
+                return None
+            observation = self._session.run(trial, "baseline")
+            new_errors = self._session.find_new_errors(observation.errors)
+            if new_errors or observation.verdict != "Pass":
+                self.doubt_health()
+            if observation.verdict == "Inconclusive":
+                continue
+            if self._session.is_fresh or not (observation.violations or new_errors & problems):
+                return observation
+            self._session.health = "degraded"
+            self._reason = "; ".join(observation.reasons) or observation.errors.describe()
+        return None
+
+    def _restore_for(self, trial: Trial) -> bool:
+        """Restores the subject if there is time for the trial, and returns whether there still is."""
+        if self._session.fits(trial):
+            self.restore()
+        return self._session.fits(trial)
 
     def _replace_copy(self, start_afresh: Callable[[float], None]) -> str:
         """Starts the copy afresh. Returns why it could not, if so. Raises OutOfTime."""
@@ -111,6 +142,8 @@ class Repairs:
 
     def _restart(self, names: Sequence[str]) -> str:
         """Restarts each Deployment once all that it calls is ready. Returns why it could not, if so."""
+        if not names or self._subject.missing_consent_to_replace:
+            return self._explain_refusal() or "it has no stateless Deployment that could be restarted"
         links = (self._session.control.traffic if self._session.control else None) or ()
         waiting = list(names)
         while True:
@@ -124,6 +157,12 @@ class Repairs:
             waiting = [name for name in waiting if name not in batch]
             if obstacle or not waiting:
                 return obstacle
+
+    def _explain_refusal(self) -> str:
+        """Returns a clause on the restarts that might help but are not permitted; empty if there are none."""
+        subject = self._subject
+        reason = subject.missing_consent_to_replace or subject.explain_no_restart(self._session.data_rule)
+        return reason and f"a repair is not permitted, because {reason}"
 
     def _check_after_restart(self, restarted: Sequence[str]) -> None:
         """Finds out whether the restart of these workloads has helped."""
@@ -142,21 +181,26 @@ class Repairs:
     def _measure_health(self, trial: Trial) -> tuple[Health, str]:
         """Runs the trial without faults until it shows the subject's health. Returns that, and its reason.
 
-        Inconclusive runs prove damage only if two in a row saw a part of the system not work.
+        Unless a run fails, it takes two in a row with new errors, or with a part that does not work.
         """
-        showed_damage = False
-        for attempt in range(MAX_HEALTH_CHECKS):
-            is_short = attempt == 0 and self._subject.is_service
-            periods = ShortPeriods(2, 2) if is_short else None
-            observation = self._session.run(replace(trial, short_periods=periods), "health")
+        earlier: Health = "unknown"
+        for _ in range(MAX_HEALTH_CHECKS):
+            observation = self._session.run(trial, "health")
             reason = "; ".join(observation.reasons) or observation.verdict
             if observation.proofs:
                 self.data_loss = observation
-            if observation.verdict == "Pass":
-                return "healthy", reason
-            if observation.verdict == "Fail" or (showed_damage and observation.shows_damage):
+            if observation.verdict == "Fail" or (earlier == "damaged" and observation.shows_damage):
                 return "damaged", reason
-            showed_damage = observation.shows_damage
+            if observation.verdict == "Inconclusive":
+                earlier = "damaged" if observation.shows_damage else "unknown"
+                continue
+            if not (new_errors := self._session.find_new_errors(observation.errors)):
+                return "healthy", reason
+            reason = observation.errors.describe()
+            if earlier == "degraded":
+                self._session.lasting_errors |= new_errors
+                return "degraded", reason
+            earlier = "degraded"
         return "unknown", reason
 
     def _choose_restarts(self) -> list[str]:

@@ -186,10 +186,6 @@ class ClusterRunner:
 
     def reset(self, names: Sequence[str]) -> str:
         """Restarts these Deployments. Returns why it could not, or an empty string."""
-        if reason := self._subject.missing_consent_to_replace:
-            return f"nothing may be restarted, because {reason}"
-        if not names:
-            return "it has no stateless Deployment that could be restarted"
         self._check_lease()
         self._show_progress(f"Restart {join_names(names)}")
         paths = [f"/apis/apps/v1/namespaces/{self._subject.namespace}/deployments/{name}" for name in names]

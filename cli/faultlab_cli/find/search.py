@@ -30,10 +30,9 @@ from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.repairs import Repairs
 from faultlab_cli.find.results import WRITTEN, Link, Results
 from faultlab_cli.find.services import list_advice
-from faultlab_cli.find.session import OutOfTime, Recorder, Run, Runner, Session, Stopped
+from faultlab_cli.find.session import OutOfTime, Recorder, Runner, Session, Stopped
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.trials import WANTED_REQUESTS_PER_S, Trial, TrialBuilder
-from faultlab_operator.faults.shapes import Shape
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.steady.catalog import ERRORS_STOP
 from faultlab_operator.runs.lead import explain_withheld
@@ -92,6 +91,9 @@ class Search:
             self._results.state = "finished"
         finally:
             self._results.notes += describe_dependencies(self._subject, self._results)
+            if (usual := self._session.usual_errors).counts:
+                self._results.add_note(f"Some errors need no fault: without any, {usual.describe()}.")
+            self._examiner.suspect_survivors()
             self._findings.count_runs()
 
     def _watch(self) -> Observation:
@@ -116,20 +118,9 @@ class Search:
             control = self._run_control(trial)
         self._session.control = control
         self._check_services()
-        if control.verdict == "Pass":
-            return control
-        # Requests that always fail are more often a mistake in the load than a finding. So is a derived
-        # audit that fails without faults: the service may remove its objects by design.
-        mistakes = ("errorRate", "audit") if self._subject.has_generated_load else ("errorRate",)
-        if violation := next((found for found in control.violations if found.check not in mistakes), None):
-            experiment = Experiment(Shape("control"), "", trial.title, [])
-            failure = Run(experiment, trial, control)
-            if not any(found.check == violation.check for found in self._results.findings):
-                self._findings.report(failure, violation)
-            with contextlib.suppress(OutOfTime):
-                self._findings.refine()
-            raise Stopped("the system fails without any fault, so faults would show nothing new")
-        raise Stopped(f"the run without faults did not pass: {'; '.join(control.reasons)}")
+        if control.verdict != "Pass":
+            self._findings.stop_at_control(trial, control)
+        return control
 
     def _run_control(self, trial: Trial, purpose: str = "") -> Observation:
         """Runs the trial without faults, and repeats it with a changed load if the system cannot keep up."""
@@ -159,7 +150,6 @@ class Search:
         subject = self._subject
         results = self._results
         self._builder.control = control
-        self._builder.checks_responses = "locustfile" in subject.load and control.has_correct_responses
         results.dropped_checks |= self._builder.dropped_checks
         if control.withheld_logs and subject.is_service:
             results.dropped_checks[ERRORS_STOP.name] = explain_withheld(control.withheld_logs)
@@ -190,10 +180,10 @@ class Search:
             self._check_budget(left[0])
 
     def _check_budget(self, experiment: Experiment) -> None:
-        """Adds a note if the budget could not both screen and confirm a failure of the experiment."""
+        """Adds a note if the budget could not screen, compare and confirm a failure of the experiment."""
         session = self._session
         run_s = session.estimate_s(self._builder.build(experiment, 0)) + session.repair_s
-        needed_s = session.get_elapsed_s() + 2 * run_s
+        needed_s = session.get_elapsed_s() + 3 * run_s
         if needed_s > session.budget_s:
             self._results.add_note(
                 f"To find and confirm one failure here can take --budget {math.ceil(needed_s / 60)}m."

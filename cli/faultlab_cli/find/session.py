@@ -10,13 +10,19 @@ from typing import Final, NamedTuple, Protocol
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
 from faultlab_cli.find.experiments import Experiment
-from faultlab_cli.find.observations import Health, Observation
+from faultlab_cli.find.observations import Errors, Health, Observation
 from faultlab_cli.find.results import Finding, Link, Results
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, get_length_s
 from faultlab_cli.find.trials import RECOVERY_S, Trial
 from faultlab_operator.judge.doubts import NOT_INJECTED
-from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, OBSERVATION_S, RECOVERED, RESTARTS
+from faultlab_operator.judge.steady.catalog import (
+    ERRORS_STOP,
+    OBSERVATION_S,
+    RECOVERED,
+    RESTARTS,
+    WORK_RESUMES,
+)
 
 MAX_RUNS: Final = 2000
 BACKOFF_S: Final = (0, 10, 20, 40, 80, 160, 300)
@@ -113,6 +119,14 @@ class Session:
         self._restarts = {} if subject.is_created_per_run else runner.count_recent_restarts()
         self.health: Health = "healthy"
         """What the latest run has shown of the subject's health."""
+        self.is_fresh = True
+        """Whether no fault can have damaged the subject, as none has hit it since its start or its repair."""
+        self.usual_errors = Errors()
+        """The errors of the fresh subject without faults. No fault is blamed for as many."""
+        self.usual_violations: set[tuple[str, str | None]] = set()
+        """Each check that the fresh subject has failed without faults, with its part."""
+        self.lasting_errors: set[str] = set()
+        """The problems of requests that have outlasted a fault, in a subject that was otherwise healthy."""
         self._last_repair_s: float | None = None
         """How long the latest repair took, if there was one."""
         self.history: list[Run] = []
@@ -146,7 +160,11 @@ class Session:
         """Runs a trial without faults. Raises Stopped, and for a copy's health check OutOfTime."""
         is_limited = self._subject.is_copy and self.control is not None
         limit_s = self.budget_s - self.get_elapsed_s() if is_limited else math.inf
-        return self._run(trial, label, purpose, limit_s)
+        observation = self._run(trial, label, purpose, limit_s)
+        # A control or a health check that fails is about a system that does not serve yet.
+        if self.is_fresh and (observation.verdict == "Pass" or (trial.settle_s and observation.violations)):
+            self.usual_errors += observation.errors
+        return observation
 
     def apply(self, experiment: Experiment, trial: Trial, label: str, purpose: str = "") -> Run:
         """Runs an experiment's trial on a subject that has been restored. Raises OutOfTime or Stopped."""
@@ -163,13 +181,44 @@ class Session:
         if is_lasting:
             self.health = "unknown"
             self.last_target = "" if experiment.is_on_link else experiment.component
-        observation = self._run(patient, label, purpose, self.get_time_left_s())
+            self.is_fresh = False
+        observation = self.discount(self._run(patient, label, purpose, self.get_time_left_s()))
         if is_lasting:
             self._restarts = self._runner.count_recent_restarts()
             self.health = _assess_health(patient, observation)
+            if self.health == "healthy" and self._may_have_lasting_errors(observation):
+                self.health = "unknown"
         self._latest = Run(experiment, trial, observation)
         self.history.append(self._latest)
         return self._latest
+
+    def discount(self, observation: Observation) -> Observation:
+        """Returns the observation without the violations that need no fault, and drops their checks."""
+        caused = []
+        for violation in observation.violations:
+            is_usual = violation.errors.counts and not self.find_new_errors(violation.errors)
+            if is_usual or (violation.check, violation.part) in self.usual_violations:
+                self._results.dropped_checks[violation.check] = "what broke it also occurs without any fault"
+            else:
+                caused.append(violation)
+        if observation.violations and not caused:
+            observation = replace(observation, verdict="Inconclusive" if observation.has_gaps else "Pass")
+        return replace(observation, violations=caused)
+
+    def find_new_errors(self, errors: Errors) -> set[str]:
+        """Returns the problems that the fresh subject does not have, or has more rarely."""
+        return errors.find_unusual(self.usual_errors)
+
+    def _may_have_lasting_errors(self, observation: Observation) -> bool:
+        """Returns whether a run had new errors outside its faults, or any of a kind that has stayed before.
+
+        The judge compares a run only with its own warm-up, and a short run meets few rare errors.
+        """
+        return bool(
+            self.find_new_errors(observation.errors_before)
+            or self.find_new_errors(observation.errors_after)
+            or self.find_new_errors(observation.errors) & self.lasting_errors
+        )
 
     def _run(self, trial: Trial, label: str, purpose: str, limit_s: float) -> Observation:
         """Runs any trial, and reports it. Raises OutOfTime after `limit_s`, or Stopped."""
@@ -199,6 +248,7 @@ class Session:
     def record_repair(self, seconds: float) -> None:
         """Records that a repair of this length has made the subject healthy again."""
         self.health = "healthy"
+        self.is_fresh = True
         self._restarts = self._runner.count_recent_restarts()
         self._last_repair_s = seconds
 
@@ -221,7 +271,7 @@ class Session:
         if trial.short_periods and self._last_repair_s is not None and not self._subject.is_copy:
             # After an abandoned run, the repair would first need further runs to prove the damage.
             reserved_s = (trial.recovery_s or 0) + OBSERVATION_S
-        if self.health == "damaged":
+        if self.health in ("degraded", "damaged"):
             reserved_s += self._last_repair_s or self.repair_s
         return self.estimate_s(trial) + reserved_s <= self.get_time_left_s()
 
@@ -256,8 +306,10 @@ def _assess_health(trial: Trial, observation: Observation) -> Health:
     if RECOVERED in checks and observation.ends_failing and (trial.recovery_s or 0) >= RECOVERY_S:
         # The users of the next run log in anew, which may be all that it takes.
         return "unknown" if observation.ends_logged_out else "damaged"
-    if any(check in AFTERMATH_CHECKS for check in checks):
+    if WORK_RESUMES.name in checks:
         return "damaged"
+    if ERRORS_STOP.name in checks:
+        return "degraded"  # The next run would take these errors for routine.
     if NOT_INJECTED.name in observation.doubts and len(trial.timeline) == 1 and not observation.shows_damage:
         return "healthy"  # Nothing was done to it, as when a program has no worker process to kill.
     # The front door may work again while a worker behind it keeps crashing.

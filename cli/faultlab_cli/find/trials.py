@@ -26,7 +26,6 @@ from faultlab_operator.judge.steady.catalog import (
     ERRORS_STOP,
     MIN_REQUESTS,
     NO_FALSE_REJECTIONS,
-    NO_WRONG_RESPONSES,
     OBSERVATION_S,
     RECOVERED,
     RESTARTS,
@@ -69,6 +68,8 @@ MAX_OWN_EXPECTATIONS: Final = 8
 TIMEOUT_SLACK_S: Final = 60
 POD_REPLACEMENT_S: Final = 10
 """What a replacement of pods usually takes. Its fault's duration is only the longest wait."""
+LASTING_CHECKS: Final = (*AFTERMATH_CHECKS, NO_LEAKS.name)
+"""The checks that compare the end of a run with its start. A sound system may break them over time."""
 _RECONNECT_EVERY: Final = "2s"
 """Several times within a fault, so that old connections hide no outage."""
 _CHECKS_OF_FAULTS: Final = (RECOVERED, ERRORS_STOP.name, "failover", "unavailability")
@@ -107,6 +108,8 @@ class Trial:
     """None for an ordinary Scenario with full periods."""
     audit_timeout_s: int = 0
     """How long the audits may wait for unfinished work, if `find` has chosen that."""
+    settle_s: int = 0
+    """The least settling, which makes a run without faults as long as one with them."""
 
     @property
     def puts_off_jobs(self) -> bool:
@@ -132,7 +135,7 @@ class Trial:
             warm_up_s, settle_s, skips_idle_period = self.short_periods
             overhead_s = control_s - FULL_PERIODS_S - (IDLE_PERIOD_S if skips_idle_period else 0)
             return max(overhead_s, 0) + warm_up_s + settle_s + faults_s
-        return control_s + faults_s + (self.recovery_s or 0) + self.audit_timeout_s
+        return control_s + faults_s + (self.recovery_s or 0) + self.audit_timeout_s + self.settle_s
 
     def write_into(self, scenario: Document, name: str, control_s: float | None) -> Document:
         """Returns a copy of the Scenario with this name and with the trial's fields.
@@ -176,11 +179,11 @@ class Trial:
             spec.setdefault("warmUp", {}).setdefault("duration", f"{self.short_periods.warm_up_s}s")
             if self.short_periods.skips_idle_period:
                 spec["warmUp"].setdefault("skipIdlePeriod", True)
-            settle_s = max(self.short_periods.settle_s, Duration(spec.get("settle", "0s")).seconds)
-            spec["settle"] = f"{settle_s:g}s"
             spec.setdefault("endWhenRecovered", True)
+        if settle_s := (self.short_periods.settle_s if self.short_periods else self.settle_s):
+            spec["settle"] = f"{max(settle_s, Duration(spec.get('settle', '0s')).seconds):g}s"
         if control_s is not None:
-            planned_s = get_length_s(self.timeline) + self.wait_s + longest_s + OBSERVATION_S
+            planned_s = get_length_s(self.timeline) + self.wait_s + longest_s + self.settle_s + OBSERVATION_S
             spec["timeout"] = f"{math.ceil(1.5 * control_s + planned_s + TIMEOUT_SLACK_S)}s"
         return document
 
@@ -266,8 +269,6 @@ class TrialBuilder:
         self.own_recovery_s: float | None = None
         self.control: Observation | None = None
         """The run without faults, once it has passed."""
-        self.checks_responses = False
-        """Whether a response with a 2xx status that the Locust file rejects is a failure."""
         self._own_bounds = frozenset((entry["check"], _get_part(entry)) for entry in spec.get("expect") or ())
         for entry in spec.get("expect") or ():
             if entry["check"] in _CHECKS_OF_ONE_TIMELINE:
@@ -307,6 +308,19 @@ class TrialBuilder:
             defaults += [HEALTHY_ERROR_RATE, self._expect_work()]
         return Trial(title, [], _merge(own, defaults), seed, own_bounds=self._own_bounds, users=self.users)
 
+    def build_baseline(self, full: Trial, failed: Observation) -> Trial:
+        """Returns a trial without faults that lasts as long as the full one, and as its failed run."""
+        control = self.build_control(f"Without the fault: {full.title}", full.seed)
+        lasting = [entry for entry in full.expect if entry["check"] in LASTING_CHECKS]
+        length_s = max(failed.load_s, full.estimate_s(OBSERVATION_S) - full.audit_timeout_s)
+        return replace(
+            control,
+            expect=_merge(lasting, control.expect),
+            reconnects=full.reconnects,
+            audit_timeout_s=full.audit_timeout_s,
+            settle_s=math.ceil(length_s),
+        )
+
     def _expect_work(self, experiment: Experiment | None = None) -> Document:
         """Returns `workResumes` for the steady links of workers, and for those that the experiment disturbs.
 
@@ -339,8 +353,6 @@ class TrialBuilder:
         defaults = [*self._bound_restarts(experiment.restarts), *experiment.bounds]
         if experiment.is_optional:
             defaults.append(NO_ERRORS)
-        if self.checks_responses:
-            defaults.append({"check": NO_WRONG_RESPONSES.name})
         if self._is_service:
             # A token rightly expires when a clock jumps, and a skew has a stricter bound of its own.
             if not any(entry["fault"]["kind"] == "ClockFault" for entry in experiment.timeline):

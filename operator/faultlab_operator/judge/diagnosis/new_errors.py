@@ -100,9 +100,10 @@ def find_new_errors(
 def count_lasting_errors(logs: Sequence[ContainerLog], aftermath: Aftermath) -> dict[str, int]:
     """Returns the workloads that still log an error which they did not log before the first fault.
 
-    The number is how often each has logged such errors in the last seconds.
+    The number is how often each has logged such errors in the last seconds. In a run without faults, the end
+    of the warm-up takes the place of the first fault.
     """
-    onset_ns = aftermath.onset_ns or aftermath.load_ns
+    onset_ns = aftermath.onset_ns or aftermath.healed_ns
     baseline = Window(max(aftermath.load_ns, onset_ns - MAX_BASELINE_NS), onset_ns)
     recent_ns = max(aftermath.healed_ns, aftermath.end_ns - LASTING_PAUSES * PAUSE_SHARE * baseline.length_ns)
     counts: Counter[str] = Counter()

@@ -35,6 +35,12 @@ MIN_THROUGHPUT_SHARE: Final = 0.8
 _FAILED: Final = "requests failed or hung"
 
 
+def exceeds_error_rate(failed: int, total: int, error_rate: float) -> bool:
+    """Returns whether the failures exceed the rate by more than chance. Any does if the rate is 0."""
+    usual = total * error_rate
+    return failed > (MAX_ERROR_FACTOR * usual + 3 * sqrt(usual) + 1 if usual else 0)
+
+
 class Baseline(NamedTuple):
     """The normal behaviour of a service, measured before the fault."""
 
@@ -69,12 +75,8 @@ class Baseline(NamedTuple):
         return not self.exempts_new_routes or self.tally.may_contain(request.route)
 
     def has_too_many_failures(self, failed: int, total: int) -> bool:
-        """Returns whether the failures exceed the usual rate by more than chance.
-
-        Any does if that rate is 0.
-        """
-        usual = total * self.error_rate
-        return failed > (MAX_ERROR_FACTOR * usual + 3 * sqrt(usual) + 1 if usual else 0)
+        """Returns whether the failures exceed the usual rate by more than chance."""
+        return exceeds_error_rate(failed, total, self.error_rate)
 
     def has_low_throughput(self, served: float, length_ns: int) -> bool:
         """Returns whether `served` is clearly below the usual number for that time, and not by chance."""

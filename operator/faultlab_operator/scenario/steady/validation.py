@@ -10,7 +10,6 @@ from faultlab_operator.judge.steady.catalog import (
     AFTERMATH_CHECKS,
     AUDIT,
     CHANGE,
-    ERRORS_STOP,
     NO_FALSE_REJECTIONS,
     NO_WRONG_RESPONSES,
     PERIODS,
@@ -110,7 +109,7 @@ def _find_entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool
         return ""
     if entry.endpoint and not of_requests:
         return "only a service has endpoints, and this load is a store's: leave it out"
-    if not has_faults and (name in (RECOVERED, ERRORS_STOP.name) or "fault" in periods):
+    if not has_faults and (name == RECOVERED or "fault" in periods):
         return "this scenario has no fault: write a timeline, or bound the whole run with during: before"
     if _is_percentage(name, entry) and (of_requests or periods.intersection(PERIODS)):
         return f'{name} is a share between 0 and 1: write "0.05" for 5%'

@@ -129,6 +129,19 @@ def test_users_who_only_get_401_at_the_end_are_logged_out(tmp_path, status, is_l
     assert observe(judged(sample, tmp_path), tmp_path, 30).ends_logged_out == is_logged_out
 
 
+def test_errors_are_counted_by_period_and_for_the_check_that_they_broke(tmp_path):
+    missing = Answer(3 * MS, "fail", 404, "status: 404")
+    sample = service_run(between(BEGINS + S, HEALED + 2 * S, missing, "GET /cart"), BOUNDS)
+    observation = observe(judged(sample, tmp_path), tmp_path, 30)
+    (broken,) = (violation.errors for violation in observation.violations if violation.check == "errorRate")
+    assert observation.errors_before.requests > 0 == observation.errors_before.counts.total()
+    counts = [
+        errors.counts["status 404"] for errors in (observation.errors_after, broken, observation.errors)
+    ]
+    assert 0 < counts[0] < counts[1] < counts[2]
+    assert broken.requests > 2 * counts[1], "the requests to the other endpoints count too"
+
+
 def test_an_endpoint_that_answered_429_is_rate_limited(tmp_path):
     sample = service_run(between(BEGINS, HEALED, UNAVAILABLE._replace(status=429), "POST /order"), BOUNDS)
     assert observe(judged(sample, tmp_path), tmp_path, 30).rate_limited == {"POST /order"}

@@ -39,7 +39,7 @@ def test_a_crashing_worker_is_confirmed_and_repaired_before_the_next_fault(tmp_p
     copy = PoisonedCopy(tmp_path)
     results = copy.search(300)
     repair = ["health", "afresh", "health"]
-    assert copy.lab.labels[:10] == ["control", "reset", *repair, "confirm", *repair, "reset"]
+    assert copy.lab.labels[:11] == ["control", "reset", *repair, "baseline", "confirm", *repair, "reset"]
     assert (len(results.findings), results.state, copy.faults_while_poisoned) == (1, "finished", 0)
 
 

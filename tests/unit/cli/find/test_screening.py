@@ -1,10 +1,11 @@
 """`faultlab find` screens in short runs, confirms in full ones, and spends its budget on what is unknown."""
 
+from collections import Counter
 from dataclasses import replace
 
 import pytest
 
-from faultlab_cli.find.observations import Growth, Traffic
+from faultlab_cli.find.observations import Errors, Growth, Traffic
 from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.timelines import get_length_s
 from faultlab_operator.faults.shapes import SERVICE_SHAPES
@@ -56,24 +57,12 @@ def test_a_workload_that_may_not_be_killed_gets_another_fault_before_any_rare_on
     assert {"bank", "cache"} <= {experiment.target for experiment in experiments[:first_rare]}
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("follows_a_repair", [True, False])
-def test_a_long_outage_skips_its_short_run_only_after_a_repair(tmp_path, follows_a_repair):
-    def behave(spec):
-        return STUCK if follows_a_repair and spec["title"].startswith("Start web while") else PASS
-
-    lab = Lab(tmp_path, behave)
-    lab.search(make_shop())
-    assert is_short(get_spec(lab, "longOutage")) != follows_a_repair
-    assert is_short(get_spec(lab, "rollout"))
-
-
 def test_a_suspect_is_shown_and_confirmed_in_full_before_the_next_fault(tmp_path):
     crash = fail("restarts", lead="web: terminating connection", exception="KeyError at load.py:7")
     lab = Lab(tmp_path, lambda spec: crash if resets_database(spec) else PASS)
-    results = lab.search(make_shop(), 150)
+    results = lab.search(make_shop(), 160)
     assert not results.is_complete
-    assert lab.labels[:5] == ["control", "reset", "health", "confirm", "health"]
+    assert lab.labels[:6] == ["control", "reset", "health", "baseline", "confirm", "health"]
     short, full = get_spec(lab, "reset"), lab.read_reproducer()
     assert (is_short(short), get_length_s(short["timeline"])) == (True, 5)
     assert (is_short(full), get_length_s(full["timeline"]), "warmUp" in full) == (False, 9, False)
@@ -109,7 +98,8 @@ def test_a_failure_that_no_full_run_repeats_is_neither_a_finding_nor_survived(tm
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "symptom", [fail("restarts"), fail("audit"), replace(INCONCLUSIVE, starts_failing=True)]
+    "symptom",
+    [fail("restarts"), fail("audit"), replace(INCONCLUSIVE, errors_before=Errors(20, Counter(rejected=20)))],
 )
 def test_damage_that_appears_in_the_next_run_is_traced_to_its_fault(tmp_path, symptom):
     def behave(spec):
@@ -119,10 +109,10 @@ def test_damage_that_appears_in_the_next_run_is_traced_to_its_fault(tmp_path, sy
         return fail(*symptom.proofs, "restarts") if resets_database(spec) and not is_short(spec) else PASS
 
     lab = Lab(tmp_path, behave)
-    (finding,) = lab.search(make_shop(), 440).findings
+    (finding,) = lab.search(make_shop(), 600).findings
     assert finding.title == "Reset the connections of web → database"
     assert lab.get_outcome("partition", "web → database") == "survived"
-    assert lab.labels.index("confirm-1") < len(lab.results.singles) + 8, "it needs no second pass"
+    assert lab.labels.index("baseline") < len(lab.results.singles), "it needs no second pass"
 
 
 def test_damage_after_the_last_short_run_is_repaired_and_suspected(tmp_path):
@@ -267,7 +257,8 @@ def test_another_failure_of_the_fault_before_does_not_explain_lost_data(tmp_path
         return fail("amplification") if lab.labels[-1] == "trace" else PASS
 
     lab = Lab(tmp_path, behave)
-    assert [finding.check for finding in lab.search(make_shop(), 400).findings] == ["amplification", "audit"]
+    (finding,) = lab.search(make_shop(), 400).findings
+    assert (finding.check, finding.title) == ("audit", lab.scenarios[2]["spec"]["title"])
 
 
 def test_a_broken_bound_in_an_inconclusive_full_run_takes_the_tick_back(tmp_path):

@@ -75,7 +75,7 @@ def test_a_failure_is_shrunk_to_the_fault_that_it_needs_and_confirmed(tmp_path):
     lab = Lab(
         tmp_path, lambda spec: fail(LOST) if has_fault(spec, '"all"') and has_fault(spec, "kill") else PASS
     )
-    results = lab.search(make_store(), 400)
+    results = lab.search(make_store(), 430)
     (finding,) = results.findings
     assert (finding.faults, finding.failed, finding.runs, finding.minimal) == (1, 3, 3, True)
     (entry,) = lab.read_reproducer()["timeline"]
@@ -217,15 +217,6 @@ def test_only_endpoints_that_survived_a_fast_failure_must_survive_a_silence(tmp_
     assert bounded == {"cache": ["GET /products"], "database": []}
 
 
-@pytest.mark.parametrize("has_correct_responses", [True, False])
-def test_wrong_responses_count_only_if_there_are_none_without_faults(tmp_path, has_correct_responses):
-    subject = make_shop(is_created_per_run=True)
-    subject.source.applied["spec"]["load"]["locustfile"] = {"inline": "pass"}
-    lab = Lab(tmp_path, lambda _: replace(PASS, has_correct_responses=has_correct_responses))
-    lab.search(subject, 60)
-    assert bool(get_bounds(lab.scenarios[1]["spec"], "noWrongResponses")) == has_correct_responses
-
-
 def test_a_running_store_that_stays_broken_stops_the_search_with_a_suspicion(tmp_path):
     stuck = replace(INCONCLUSIVE, doubts=["memberNotServing"], has_recovered=False)
     lab = Lab(
@@ -343,7 +334,7 @@ def test_lasting_damage_is_reset_and_health_is_proven_before_the_next_fault(tmp_
     shop = BrokenPool()
     lab = Lab(tmp_path, shop.behave, shop.reset)
     (finding,) = lab.search(make_shop(), 600).findings
-    assert lab.labels[1:5] == ["reset", "health", "health", "confirm"]
+    assert lab.labels[1:6] == ["reset", "health", "health", "baseline", "confirm"]
     assert (finding.failed, shop.faults_while_broken, shop.is_broken) == (3, 0, False)
 
 
@@ -363,7 +354,7 @@ def test_a_restarted_pod_without_a_readiness_probe_gets_a_second_check(
 
     lab = Lab(tmp_path, behave, shop.reset)
     results = lab.search(replace(subject, members=members), 400)
-    following = [] if stops else ["confirm"]
+    following = [] if stops else ["baseline"]
     assert lab.labels[3 : 4 + checks] == ["health"] * checks + following
     assert bool(results.stopped) == stops
 
@@ -465,7 +456,7 @@ def test_the_summary_and_junit_show_what_was_survived_failed_and_not_tested(tmp_
         return fail(LOST) if has_fault(spec, "isolate", "leader") else PASS
 
     lab = Lab(tmp_path, behave)
-    lab.search(make_store(), 180)
+    lab.search(make_store(), 190)
     lab.output.print_summary(["--client", "client.py"])
     lab.output.write_junit()
     text = lab.console.export_text()

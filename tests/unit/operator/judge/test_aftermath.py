@@ -247,3 +247,10 @@ async def test_a_pod_must_get_ready_and_stop_restarting(play, state, restarts_s,
     assert (verdict.verdict == "Fail") == bool(problem)
     if problem:
         assert_mentions(get_failures(verdict)["workResumes"], "worker-0", problem)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("start_s", "failures"), [(2, []), (HEAL_S + 1, ["errorsStop"])])
+async def test_without_a_fault_an_error_is_new_if_it_begins_after_the_warm_up(play, start_s, failures):
+    verdict, _ = await play(lines=logged(BROKEN, start_s), expect="{check: errorsStop}", faults=())
+    assert list(get_failures(verdict)) == failures
