@@ -22,7 +22,7 @@ MINUTES = int(os.environ.get("FAULTLAB_FIND_MINUTES", "10"))
 
 def search(reader: Reader, folder: Path, minutes: int, *, exits: int) -> tuple[str, dict[str, Any]]:
     """Returns the output and the results of a search."""
-    options = {"--allow-writes": f"--allow-writes --budget {minutes}m --out {folder}"}
+    options = {"--allow-writes": f"--allow-writes --budget {minutes}m --no-require-complete --out {folder}"}
     output = reader.type("faultlab find compose.yaml --allow-writes", instead=options, exits=exits)
     print(output)
     wait_until(lambda: not reader.lab.object("namespaces", "compose-orders"), "the copy is removed", 60)
@@ -35,15 +35,16 @@ def search(reader: Reader, folder: Path, minutes: int, *, exits: int) -> tuple[s
 def test_an_interrupted_search_keeps_its_finding_and_removes_the_copy(world_lab: Lab, tmp_path: Path) -> None:
     skip_without_shaping()
     file = ROOT / "examples" / "compose" / "compose.yaml"
-    options = ("--allow-writes", "-n", "t-compose", "--budget", "30m", "--out", str(tmp_path))
+    options = ("--allow-writes", "-n", "t-compose", "--out", str(tmp_path))
 
-    def has_finding() -> bool:
+    def has_lost_data() -> bool:
         assert process.poll() is None, process.communicate()[0]
-        return (tmp_path / "found-1.yaml").exists()
+        stored = tmp_path / "find.json"
+        return stored.exists() and "not confirmed (audit" in stored.read_text()
 
     with world_lab.begin("find", str(file), *options) as process:
         try:
-            wait_until(has_finding, "a failure is found", 700)
+            wait_until(has_lost_data, "a run has lost data", 700)
         finally:
             process.send_signal(signal.SIGTERM)
         output = process.communicate(timeout=120)[0]

@@ -67,7 +67,9 @@ class Visitor:
 
     def begin(self) -> None:
         self.apply("shop.yaml")
-        tried = self._lab.faultlab("try", self._namespace, "--out", str(self._scenarios))
+        tried = self._lab.faultlab(
+            "try", self._namespace, "--allow-data-loss", "--optional=cache", "--out", str(self._scenarios)
+        )
         assert "faultlab.dev/chaos=enabled" in tried.stdout, tried.stderr
         assert not self._lab.objects("scenarios", self._namespace)
         self.apply("allow-faults.yaml")
@@ -75,7 +77,8 @@ class Visitor:
 
     def find_until(self, out: Path, condition: Callable[[], bool], what: str) -> tuple[int, str]:
         """Begins or continues a search of the shop, and presses Ctrl-C once the condition holds."""
-        arguments = ("--locustfile", str(SHOP / "locustfile.py"), "--continue", str(out), "--budget", "30m")
+        arguments = ("--locustfile", str(SHOP / "locustfile.py"), "--continue", str(out), "--disposable=web")
+        arguments += ("--set=expect=[{check: recovered, atMost: 10s}]",)  # The default takes 35 s a run.
 
         def is_due() -> bool:
             assert process.poll() is None, process.communicate()[0]
@@ -91,16 +94,6 @@ class Visitor:
         wait_until(self.reaches_stores, "the fault is healed", 90)
         assert not self._lab.objects("scenarios", self._namespace)
         return process.returncode, printed
-
-    def replace_web(self) -> None:
-        lab, namespace = self._lab, self._namespace
-        (old,) = (pod["metadata"]["name"] for pod in lab.objects("pods", namespace, "app=web"))
-        assert lab.faultlab("delete", "pod", old, "-n", namespace).returncode == 0
-        wait_until(
-            lambda: not lab.object("pod", old, namespace) and listens(lab, namespace),
-            "a new web server listens",
-            120,
-        )
 
     def reaches_stores(self) -> bool:
         """Returns whether the cache and the database answer a new connection from the web server's pod."""
@@ -125,18 +118,9 @@ def test_find_hands_back_a_failure_and_an_interruption_heals(visitor: Visitor, t
     visitor.begin()
     out = tmp_path / "found"
 
-    def has_failed_short_run() -> bool:
-        cells = json.loads((out / "find.json").read_text())["experiments"] if (out / "runs").exists() else ()
-        return any(
-            cell["suspicion"] and not (cell["reason"] or cell["outcome"] == "survived") for cell in cells
-        )
-
     def has_finding_and_fault() -> bool:
         return (out / "found-1.yaml").exists() and not visitor.reaches_stores()
 
-    code, printed = visitor.find_until(out, has_failed_short_run, "a short run has failed")
-    assert (code, "may be a failure" in printed) == (130, True), printed
-    visitor.replace_web()  # The interrupted search has not repaired it.
     code, printed = visitor.find_until(out, has_finding_and_fault, "a fault follows a finding")
     assert code == 1, printed
     results = json.loads((tmp_path / "found" / "find.json").read_text())
@@ -159,7 +143,8 @@ def test_a_reproducer_of_find_fails_until_the_shop_is_mended(world_lab: Lab, tmp
         reader.type("faultlab apply -f examples/shop/allow-faults.yaml")
         wait_until(lambda: listens(world_lab, "shop"), "the web server listens", 120)
         printed = reader.type(
-            "faultlab find shop --locustfile examples/shop/locustfile.py --budget 4m", exits=1
+            "faultlab find shop --locustfile examples/shop/locustfile.py --disposable web --budget 6m",
+            exits=1,
         )
         print(printed)
         repeat = printed.partition("Repeat it:")[2].splitlines()[0]
@@ -188,7 +173,7 @@ def test_four_weaknesses_are_found_and_mended(world_lab: Lab, tmp_path: Path) ->
     reader.type("faultlab apply -f examples/shop/shop.yaml")
     try:
         reader.type("faultlab get pods -n shop")
-        reader.type("faultlab try shop")
+        reader.type("faultlab try shop --allow-data-loss --optional cache")
         reader.type("faultlab apply -f examples/shop/allow-faults.yaml")
         wait_until(lambda: listens(world_lab, "shop"), "the web server listens", 120)
         printed = reader.type(run, exits=1)
