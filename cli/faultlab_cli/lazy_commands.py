@@ -5,7 +5,7 @@ from importlib import import_module
 from typing import Any
 
 import typer
-from typer.core import TyperGroup
+from typer.core import TyperGroup, TyperOption
 
 from faultlab_cli.terminal.broken_pipe import detect_broken_pipe
 
@@ -63,7 +63,38 @@ def _load_command(name: str, target: str) -> Any:
         app = wrapper
     command = typer.main.get_command(app)
     command.name = name
+    _refuse_repeated_options(command)
     return command
+
+
+def _refuse_repeated_options(command: Any) -> None:
+    """Makes a command and its subcommands refuse different values of an option that takes one.
+
+    Click would silently drop all but the last.
+    """
+    parse_args = command.parse_args
+    single = [
+        option
+        for option in command.params
+        if isinstance(option, TyperOption) and not (option.multiple or option.is_flag or option.count)
+    ]
+
+    def parse_once(ctx: Any, args: list[str]) -> Any:
+        for option in single:
+            option.multiple = True
+        parser = command.make_parser(ctx)  # This one keeps all values.
+        for option in single:
+            option.multiple = False
+        values = parser.parse_args(list(args))[0]
+        for option in single:
+            if len(set(values.get(option.name, ()))) > 1 and not ctx.resilient_parsing:
+                name = max(option.opts, key=len)
+                ctx.fail(f"{name} takes one value, and is repeated: leave all but one out")
+        return parse_args(ctx, args)
+
+    command.parse_args = parse_once
+    for subcommand in getattr(command, "commands", {}).values():
+        _refuse_repeated_options(subcommand)
 
 
 def build_group_class(sections: Sections) -> type[TyperGroup]:

@@ -35,7 +35,7 @@ class RunRequest:
     """A scenario file, or the name of a scenario in the library."""
     only: str | None = None
     settings: tuple[str, ...] = ()
-    locustfile: Path | None = None
+    locustfiles: tuple[Path, ...] = ()
     options: tuple[str, ...] = ()
     """The arguments that chose the world and the namespace."""
     include: tuple[str, ...] = ()
@@ -60,8 +60,8 @@ class RunRequest:
         arguments = [f"./{path}" if path.startswith("-") else path]
         if self.only is not None:
             arguments += ["--only", self.only]
-        if self.locustfile is not None:
-            arguments += ["--locustfile", str(self.locustfile)]
+        for locustfile in self.locustfiles:
+            arguments += ["--locustfile", str(locustfile)]
         if self.client is not None:
             arguments += ["--client", str(self.client)]
         arguments += [f"--include={path}" for path in self.include]
@@ -77,7 +77,7 @@ def build_request(
     *,
     only: str | None,
     settings: Sequence[str] | None,
-    locustfile: Path | None,
+    locustfiles: Sequence[Path] | None,
     client: Path | None,
     include: Sequence[str] | None,
     exclude: Sequence[str] | None,
@@ -88,7 +88,7 @@ def build_request(
         file_or_name,
         only,
         tuple(settings or ()),
-        locustfile,
+        tuple(locustfiles or ()),
         options,
         client=client,
         include=tuple(include or ()),
@@ -218,7 +218,7 @@ def _apply_request(
     if request.client is not None:
         from faultlab_cli.runs.locustfile import with_client
 
-        if request.locustfile is not None:
+        if request.locustfiles:
             raise CliError("--locustfile is for a service, and --client for a store: leave one out")
         document = with_client(
             document, request.client, include=request.include, exclude=request.exclude, notify=request.notify
@@ -226,13 +226,13 @@ def _apply_request(
     if request.secrets:
         from faultlab_cli.runs.secrets import with_secrets
 
-        document = with_secrets(document, request.secrets, gets_locustfile=request.locustfile is not None)
-    if request.locustfile is not None:
+        document = with_secrets(document, request.secrets, gets_locustfile=bool(request.locustfiles))
+    if request.locustfiles:
         from faultlab_cli.runs.locustfile import with_locustfile
 
         document = with_locustfile(
             document,
-            request.locustfile,
+            *request.locustfiles,
             include=request.include,
             exclude=request.exclude,
             notify=request.notify,

@@ -46,12 +46,13 @@ Settings = Annotated[
     ),
 ]
 Locustfile = Annotated[
-    Path | None,
+    list[Path] | None,
     typer.Option(
         "--locustfile",
         metavar="FILE",
         help="Locust file that sends the requests, instead of the scenario's own. The "
-        "modules that it imports, the data that it names and its locust.conf are sent with it.",
+        "modules that it imports, the data that it names and its locust.conf are sent with it. "
+        "May be repeated, and as in Locust, be a folder or a list such as a.py,b.py.",
     ),
 ]
 Client = Annotated[
@@ -137,7 +138,7 @@ def run(
         bool,
         typer.Option("--keep", help="Leave the systems and the embedded world running, for inspection."),
     ] = False,
-    locustfile: Locustfile = None,
+    locustfiles: Locustfile = None,
     client: Client = None,
     include: Include = None,
     exclude: Exclude = None,
@@ -198,7 +199,7 @@ def run(
         console,
         only=only,
         settings=settings,
-        locustfile=locustfile,
+        locustfiles=locustfiles,
         client=client,
         include=include,
         exclude=exclude,

@@ -83,7 +83,7 @@ def _list_options(command: FindCommand) -> list[str]:
     """Returns the options that choose the load, for a command that the lab proposes."""
     words = ["--allow-writes"] if command.allows_writes else []
     values = [("--service", command.service), ("--openapi", command.openapi)]
-    values.append(("--locustfile", str(command.request.locustfile or "")))
+    values += [("--locustfile", str(file)) for file in command.request.locustfiles]
     values += [("--path", path) for path in command.paths]
     values += [("--send", action) for action in command.actions]
     values += [("--header", f"{name}: VALUE") for name in parse_headers(command.headers)]

@@ -177,7 +177,7 @@ class FindCommand:
             raise CliError("--send: expected POST and a path, such as --send 'POST /jobs/{job_id}/retry'")
         if self.actions and not self.allows_writes:
             raise CliError("--send names a write: add --allow-writes")
-        if self._list_load_options() and self.request.locustfile:
+        if self._list_load_options() and self.request.locustfiles:
             raise CliError(f"{_LOAD_OPTIONS} generate a load: leave them or --locustfile out")
 
     def _print(self, line: str) -> None:
@@ -248,7 +248,7 @@ class FindCommand:
         """Yields the cluster and the subject. A file's embedded world is kept running meanwhile."""
         request = self.request
         target = self.target
-        if request.locustfile is None and request.client is None and (request.include or request.exclude):
+        if not request.locustfiles and request.client is None and (request.include or request.exclude):
             raise CliError(
                 "--include and --exclude choose the files of --locustfile or --client: add one of these"
             )
@@ -341,7 +341,7 @@ class FindCommand:
                 show_progress("Try the load without faults")
                 if generator and (file := self._generate_load(generator, folder)):
                     # A word from the document may be the name of a local file, which must not be sent along.
-                    request = replace(request, locustfile=file, exclude=("*",))
+                    request = replace(request, locustfiles=(file,), exclude=("*",))
                     supplied = stack.enter_context(
                         supply_headers(kube, subject.namespace, self.headers, request)
                     )

@@ -50,7 +50,7 @@ def discover_subject(
     if plan.service_port is None:
         if service is None:
             _refuse_to_choose_store(inventory)
-        if request.locustfile is not None:
+        if request.locustfiles:
             raise CliError("--locustfile is for a service, and the load goes to a store here: leave it out")
         spec["expect"] = [{"check": "acknowledgedWritesKept"}]
     metadata = {"name": namespace[:38].rstrip("-"), "namespace": namespace}

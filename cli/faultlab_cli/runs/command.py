@@ -55,12 +55,12 @@ class RunCommand:
         """
         request = self.request
         with self.ci_reports.report_errors(request.only or request.file_or_name.stem):
-            if request.locustfile is None and request.client is None and (request.include or request.exclude):
+            if not request.locustfiles and request.client is None and (request.include or request.exclude):
                 raise CliError(
                     "--include and --exclude choose the files of a Locust file: add --locustfile FILE, or "
                     "--client FILE for those of a client"
                 )
-            if self.headers and (request.locustfile is None or self.target.is_simulation):
+            if self.headers and (not request.locustfiles or self.target.is_simulation):
                 raise CliError("--header needs the --locustfile that `find` has generated, and no simulation")
             destination = self._choose_destination()
             checked = check_scenarios(request, destination)

@@ -11,10 +11,12 @@ from typing import Any, Final
 from faultlab.contract.locustfile.files import LIMITS, MAX_UNPACKED_BYTES
 from faultlab.contract.locustfile.left_behind import REASON_PHRASES
 from faultlab.contract.locustfile.settings import describe_ignored_settings
+from faultlab.contract.locustfile.variables import FURTHER_FILES_VARIABLE
 from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
 from faultlab.text import format_count
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.bundle import Bundle
+from faultlab_cli.runs.load_files.folders import TooManyEntries, match_files
 from faultlab_cli.runs.load_files.inventory import encode_left_behind
 from faultlab_cli.runs.load_files.search import FileSearch, SearchResult
 from faultlab_cli.runs.load_files.settings import LocustSettings, collect_settings
@@ -35,13 +37,12 @@ _REPLACED_FIELDS: Final = (
 
 def with_locustfile(
     scenario: dict[str, Any],
-    file: Path,
-    *,
+    *options: Path,
     include: Sequence[str] = (),
     exclude: Sequence[str] = (),
     notify: Callable[[str], object] = lambda _: None,
 ) -> dict[str, Any]:
-    """Returns the scenario with this file as its load's locustfile, together with the files that it needs.
+    """Returns the scenario with the Locust files that the options name, and the files that those need.
 
     The locustfile's other fields, such as `env`, are kept and take precedence. `notify` receives the lines
     that say what is sent. Raises CliError for a file that cannot run.
@@ -58,21 +59,33 @@ def with_locustfile(
         for key, value in _as_mapping(load.get("locustfile")).items()
         if key not in _REPLACED_FIELDS
     }
-    if os.path.isdir(file):
-        file /= DEFAULT_KEY
-    text = _read_source(file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task")
+    texts_by_file = {
+        Path(os.path.realpath(file.parent)) / file.name: _read_source(
+            file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task"
+        )
+        for file in _list_locustfiles(options)
+    }
+    file, *further = texts_by_file
+    text = texts_by_file[file]
+    if further and not all(path.is_file() for path in texts_by_file):
+        raise CliError("--locustfile: several Locust files must be regular files, and no pipes")
     cwd = Path.cwd()
-    file = Path(os.path.realpath(file.parent)) / file.name
-    bundle = Bundle(file, cwd, include, exclude)
+    bundle = Bundle(file, cwd, [*include, *map(str, further)], exclude)
     settings = collect_settings(file, cwd, bundle.is_excluded)
     env = settings.env | _as_mapping(locustfile.get("env"))
+    env.pop(FURTHER_FILES_VARIABLE, None)  # A report's manifest has those of its own run.
+    if further:
+        env[FURTHER_FILES_VARIABLE] = "\n".join(os.path.relpath(path, file.parent) for path in further)
+    locustfile.pop("env", None)
     values = settings.merge_with(_as_mapping(locustfile.get("settings")))
     fields: dict[str, Any] = {"inline": text}
     if file.is_file():  # A pipe has no folder, and is empty by now.
         texts = {name: str(value) for name, value in env.items()}
-        search = FileSearch(file, cwd, texts, bundle.may_send)
+        search = FileSearch(file, cwd, texts, bundle.may_send, [path.parent for path in further])
         found = search.run([*texts.values(), *map(str, values.values())], bundle.included)
         bundle.fill(found)
+        if unsent := [path for path in further if path not in bundle.contents]:
+            raise CliError(f"--locustfile {bundle.format_path(unsent[0])} is excluded, or may not be sent")
         settings.note_variables(found.variables)
         fields = _build_file_fields(file, text, bundle, found, env)
         if file.name != DEFAULT_KEY and not _hides_module(file, text):
@@ -82,6 +95,23 @@ def with_locustfile(
         notify(line)
     locustfile |= {name: value for name, value in fields.items() if value}
     return {**scenario, "spec": {**spec, "load": {**load, "locustfile": locustfile}}}
+
+
+def _list_locustfiles(options: Sequence[Path]) -> Iterator[Path]:
+    """Yields the files that Locust would run for these values of its `-f`. Raises CliError."""
+    for option in options:
+        names = [str(option)] if os.path.exists(option) else str(option).split(",")
+        for name in map(str.strip, names):
+            if not os.path.isdir(name):
+                yield Path(name)
+                continue
+            try:
+                files = sorted(match_files(Path(name).absolute(), ("**", "[!_.]*.py")))
+            except TooManyEntries:
+                raise CliError(f"--locustfile {name} has too many files: a load may have {LIMITS}") from None
+            if not files:
+                raise CliError(f"--locustfile {name}: the folder has no Python file")
+            yield from files
 
 
 def with_client(

@@ -80,11 +80,17 @@ class SearchResult:
 class FileSearch:
     """Finds the files that a Locust file needs.
 
-    `may_read` says whether a file may be sent, and so whether the names in it matter.
+    `may_read` says whether a file may be sent, and so whether the names in it matter. `import_folders`
+    are those of further Locust files.
     """
 
     def __init__(
-        self, file: Path, cwd: Path, env: Mapping[str, str], may_read: Callable[[Path, Explicitness], bool]
+        self,
+        file: Path,
+        cwd: Path,
+        env: Mapping[str, str],
+        may_read: Callable[[Path, Explicitness], bool],
+        import_folders: Iterable[Path] = (),
     ) -> None:
         self._file = file
         self._cwd = cwd
@@ -98,7 +104,7 @@ class FileSearch:
         if file.is_relative_to(cwd):
             self._root = Path(os.path.commonpath([self._root, cwd]))
         self._starts = [folder, *([cwd] if cwd.is_relative_to(self._root) and cwd != folder else [])]
-        self._search_path = list(self._starts)
+        self._search_path = [*self._starts, *import_folders]
         for entry in filter(None, f"{env.get('PYTHONPATH', '')}:{os.getenv('PYTHONPATH', '')}".split(":")):
             self._search_path += self._find_folders(entry, self._starts)
         # Where an installed project's own packages are.

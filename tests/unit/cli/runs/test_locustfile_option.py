@@ -122,7 +122,7 @@ def test_imports_are_followed_through_packages_and_nothing_else_is_sent() -> Non
         "flows/buy.py": "",
     }
     write({"locustfile.py": "import common", **needed, "common/unused.py": "", "app.py": "", "notes.txt": ""})
-    sent = send(".")
+    sent = send()
     assert sent.spec.files == needed
     assert "Sending 7 files" in sent.output
     assert all(name in sent.output for name in needed)

@@ -30,7 +30,7 @@ def test_the_options_follow_the_secrets_of_the_manifest() -> None:
 def test_a_file_of_the_command_line_gets_them(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("locustfile.py").write_text("import locust\n")
-    request = RunRequest(Path("drill.yaml"), locustfile=Path("locustfile.py"), secrets=("all",))
+    request = RunRequest(Path("drill.yaml"), locustfiles=(Path("locustfile.py"),), secrets=("all",))
     own = apply_request(scenario(), request).document["spec"]["load"]["locustfile"]
     assert (own["inline"], own["secrets"]) == ("import locust\n", [{"name": "all"}])
 
@@ -44,7 +44,7 @@ def test_a_variable_from_a_secret_is_not_reported_as_missing(
     Path("load.py").write_text("import os\nprint(os.environ['SHOP_TOKEN'], os.environ['SHOP_KEY'])\n")
     lines: list[str] = []
     request = RunRequest(
-        Path("a"), locustfile=Path("load.py"), secrets=("SHOP_TOKEN=a/b",), notify=lines.append
+        Path("a"), locustfiles=(Path("load.py"),), secrets=("SHOP_TOKEN=a/b",), notify=lines.append
     )
     apply_request(scenario(), request)
     assert [line.partition(".")[0] for line in lines if "Not sent" in line] == ["Not sent: SHOP_KEY"]

@@ -1,4 +1,4 @@
-"""The environment variables by which a load's pod gets what it takes from Secrets, and its packages."""
+"""The environment variables by which a load's pod gets its Secrets' values, packages and further files."""
 
 import json
 import os
@@ -7,6 +7,8 @@ from typing import Final
 
 SECRET_VARIABLES: Final = "FAULTLAB_SECRET_VARIABLES"
 """Lists the names of all variables that came from a Secret, separated by commas."""
+FURTHER_FILES_VARIABLE: Final = "FAULTLAB_FURTHER_LOCUSTFILES"
+"""Lists the Locust files that run beside the first, by their paths from its folder, one on each line."""
 LOGIN_VARIABLES: Final = {"username": "FAULTLAB_USERNAME", "password": "FAULTLAB_PASSWORD"}
 """The variable for each key of a login's Secret."""
 INDEX_VARIABLE: Final = "PIP_INDEX_URL"

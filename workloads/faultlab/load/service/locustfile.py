@@ -20,6 +20,7 @@ from locust.util.load_locustfile import is_shape_class, is_user_class
 from faultlab.contract.audits import TIMEOUT_VARIABLE, read_audit_timeout_s
 from faultlab.contract.load import LoadConfig, LoadStatus
 from faultlab.contract.locustfile.left_behind import append_misses
+from faultlab.contract.locustfile.variables import FURTHER_FILES_VARIABLE
 from faultlab.contract.timeouts import Timeouts
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.routes import add_routes
@@ -175,10 +176,18 @@ def _request_failed() -> bool:
     return coordinator.worker.get_user(getcurrent()).after == "failure"
 
 
+def _import_classes(source: UserCode, python_path: str) -> dict[str, Any]:
+    """Returns a file's user and shape classes by name. Pytest-style tests get generated user classes."""
+    names = own_file.import_globals(source, python_path)
+    users = {name: value for name, value in names.items() if is_user_class(value)}
+    if not users and any(name.startswith(("test", "Test")) for name in names):
+        users = pytest_style.create_user_classes(source, _request_failed)
+    return users | {name: value for name, value in names.items() if is_shape_class(value)}
+
+
 def _load_classes() -> dict[str, Any]:
-    """Imports the user's file, and returns its user and shape classes by name; without a file, the default
-    user class. A file of pytest-style tests gets generated user classes. Raises `LocustfileError`, for
-    example if there is no user class.
+    """Imports the user's files, and returns their user and shape classes by name; without a file, the default
+    user class. Raises `LocustfileError`, for example if there is no user class.
     """
     if CONFIG.locustfile is None:
         user = default_users.create_default_user_class(CONFIG, _take_turn)
@@ -187,22 +196,24 @@ def _load_classes() -> dict[str, Any]:
     dead_peers.install((CONFIG.timeouts or Timeouts()).longest_ms)
     response_times.watch_sleeps()
     os.environ[TIMEOUT_VARIABLE] = str(math.ceil(AUDIT_TIMEOUT_S))
-    names = own_file.import_globals(SOURCE, CONFIG.locustfile.env.get("PYTHONPATH", ""))
-    users = {name: value for name, value in names.items() if is_user_class(value)}
-    shapes = {name: value for name, value in names.items() if is_shape_class(value)}
-    if not users and any(name.startswith(("test", "Test")) for name in names):
-        users = pytest_style.create_user_classes(SOURCE, _request_failed)
+    classes: dict[str, Any] = {}
+    for path in (SOURCE.file.name, *CONFIG.locustfile.env.get(FURTHER_FILES_VARIABLE, "").splitlines()):
+        source = UserCode(Path(os.path.normpath(SOURCE.file.parent / path)), SOURCE.root)
+        for name, value in _import_classes(source, CONFIG.locustfile.env.get("PYTHONPATH", "")).items():
+            if classes.setdefault(name, value) is not value:
+                raise LocustfileError(
+                    f"{path} and an earlier Locust file each have a class {name}: rename one"
+                )
+    shapes = [name for name, value in classes.items() if is_shape_class(value)]
     own_settings.remove_lab_variables(build_host(CONFIG))
     events.init_command_line_parser.add_listener(secret_arguments.take_from_secrets)
-    if not users:
+    if len(classes) == len(shapes):
         raise LocustfileError(
             f"{SOURCE.file.name} has no user class: write one such as `class Visitor(HttpUser)` with a @task"
         )
     if shapes and CONFIG.shape is not None:
-        raise LocustfileError(
-            f"{SOURCE.file.name} has the LoadTestShape {next(iter(shapes))}: leave spec.shape out"
-        )
-    return users | shapes
+        raise LocustfileError(f"{SOURCE.file.name} has the LoadTestShape {shapes[0]}: leave spec.shape out")
+    return classes
 
 
 if CONFIG.ca_file is not None:
