@@ -52,7 +52,7 @@ class SecretUnusable(OperatorError):
 
 
 class Blocked(OperatorError):
-    """A system cannot be set up for now. Its status gets the reason and the message, which says why."""
+    """A system or a load cannot be set up for now. Its status gets the reason and the message."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)

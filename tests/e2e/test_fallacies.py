@@ -28,9 +28,10 @@ def test_a_password_stops_the_stranger(world_lab: Lab, namespace: str, tmp_path:
     digest = hashlib.sha256(password.encode()).hexdigest()
     user = {"name": "app", "passwordSha256": digest, "rules": [{"prefix": "", "access": "all"}]}
     data = {"username": "app", "password": password, "users.json": json.dumps({"users": [user]})}
+    metadata = {"name": "login", "labels": {"faultlab.dev/load": "enabled"}}
     secret = tmp_path / "secret.yaml"
     secret.write_text(
-        json.dumps({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}, "stringData": data})
+        json.dumps({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data})
     )
     assert world_lab.faultlab("apply", "-n", namespace, "-f", str(secret)).returncode == 0
     settings = ("clientAuth.secretName=login", "load.clientAuth.secretName=login", "cleanup=never")

@@ -36,7 +36,8 @@ USERS = {
 
 
 def _secret(name: str, **texts: str) -> dict[str, Any]:
-    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": texts}
+    metadata = {"name": name, "labels": {"faultlab.dev/load": "enabled"}}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": texts}
 
 
 def _load(name: str, **spec: Any) -> dict[str, Any]:

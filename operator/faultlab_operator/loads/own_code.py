@@ -11,7 +11,7 @@ from typing import Final
 from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.locustfile.files import BadFiles, check_path
 from faultlab.contract.own_client import SPEAKS
-from faultlab_operator.errors import NotFound
+from faultlab_operator.errors import Blocked, NotFound
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.loads.locustfile import Locustfile
 from faultlab_operator.systems.contract import Tls
@@ -19,13 +19,8 @@ from faultlab_operator.systems.contract import Tls
 _CERTIFICATE: Final = re.compile(rb"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
 
 
-class CannotStart(Exception):
+class CannotStart(Blocked):
     """The load lacks something that it needs to start. The message says what is missing, and what to do."""
-
-    def __init__(self, reason: str, message: str) -> None:
-        super().__init__(message)
-        self.reason = reason
-        """The reason for the LoadTest's Ready condition."""
 
 
 def describe_protocol_mismatch(has_client: bool, speaks_client: bool) -> str:

@@ -31,6 +31,7 @@ from faultlab.contract.load import (
 )
 from faultlab.contract.locustfile.variables import (
     INDEX_VARIABLE,
+    LOGIN_VARIABLES,
     REQUIREMENTS_VARIABLE,
     SECRET_VARIABLES,
     encode_requirements_request,
@@ -191,7 +192,6 @@ def build_load_config(
     seed: int,
     *,
     speaks: str = PROTOCOL_WITH_SESSIONS,
-    login: str | None = None,
     profile: LoadProfile = DEFAULT_PROFILE,
     tls: Tls | None = None,
     options: Mapping[str, str] | None = None,
@@ -215,7 +215,7 @@ def build_load_config(
         operation_timeout_ms=round(spec.operation_timeout.ms),
         retries=spec.retries,
         sessions=spec.sessions and speaks == PROTOCOL_WITH_SESSIONS,
-        login_dir=LOGIN_FOLDER if _choose_login_secret(load, login) is not None else None,
+        login_dir=LOGIN_FOLDER if secrets and code is None else None,
         record=spec.record,
         seed=spec.seed if spec.seed is not None else seed,
         key_prefix=_choose_key_prefix(load, restarts),
@@ -276,7 +276,6 @@ def build_load_children(
     image: str,
     *,
     speaks: str = PROTOCOL_WITH_SESSIONS,
-    login: str | None = None,
     profile: LoadProfile = DEFAULT_PROFILE,
     tls: Tls | None = None,
     options: Mapping[str, str] | None = None,
@@ -288,8 +287,7 @@ def build_load_children(
 ) -> list[Object]:
     """Returns the load's ConfigMap and Pod.
 
-    `login` names the Secret with the clients' login, unless the LoadTest names its own. A pod that runs a
-    user's code refers to no Secret except `secrets`, and gets `certificates`, the CA of `tls`, through its
+    The pod refers to no Secret except `secrets`, and gets `certificates`, the CA of `tls`, through its
     ConfigMap. `token` authorizes changing the members' addresses and reading response bodies.
     `progress` is that of the load's earlier pods.
     """
@@ -300,7 +298,6 @@ def build_load_children(
         members,
         seed,
         speaks=speaks,
-        login=login,
         profile=profile,
         tls=tls,
         options=options,
@@ -308,12 +305,13 @@ def build_load_children(
         restarts=progress.restarts,
     )
     config = build_config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, settings)
+    files: dict[str, str | None] = {CA_FILE: certificates}
     if (user_code := load.spec.own_code) is not None:
-        files = {DEFAULT_KEY: user_code.inline, CA_FILE: certificates}
+        files[DEFAULT_KEY] = user_code.inline
         if user_code.files or user_code.packed_files:
             files[FILES_KEY] = msgspec.json.encode(user_code.get_files()).decode()
-        config["data"] |= {key: text for key, text in files.items() if text}
         image = user_code.image or image
+    config["data"] |= {key: text for key, text in files.items() if text}
     metadata = build_child_metadata(get_load_pod_name(name), "LoadTest", load.metadata, labels)
     # The operator is outside any mesh, so a sidecar that demands mutual TLS would lock it out. The load keeps
     # its sidecar for the calls that it makes.
@@ -325,7 +323,7 @@ def build_load_children(
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {**metadata, "annotations": mesh_annotations},
-        "spec": _build_pod_spec(load, _choose_login_secret(load, login), tls, image, pulls, token, secrets),
+        "spec": _build_pod_spec(load, tls, image, pulls, token, secrets),
     }
     pod["spec"]["containers"][0]["env"].append(
         {"name": PROGRESS, "value": msgspec.json.encode(progress).decode()}
@@ -333,15 +331,8 @@ def build_load_children(
     return [config, pod]
 
 
-def _choose_login_secret(load: LoadTest, default: str | None) -> str | None:
-    """Returns the name of the login Secret to mount; None for a load that runs a user's code."""
-    if load.spec.own_code is not None:
-        return None
-    return default if load.spec.client_auth is None else load.spec.client_auth.secret_name
-
-
 def _iter_optional_volumes(
-    load: LoadTest, login: str | None, tls: Tls | None
+    load: LoadTest, secrets: SecretCopy | None, tls: Tls | None
 ) -> Iterator[tuple[str, str, Object]]:
     """Yields (name, folder, source) of the volumes for a login, a CA and the user's code, where needed."""
     user_code = load.spec.own_code
@@ -350,12 +341,13 @@ def _iter_optional_volumes(
         name = f"{load.metadata.name}-load-config"
         return {"configMap": {"name": name, "items": [{"key": key, "path": key}]}}
 
-    if login is not None:
-        yield "login", LOGIN_FOLDER, {"secret": {"secretName": login}}
+    if secrets is not None and user_code is None:
+        items = [
+            {"key": COPY_KEY_PREFIX + variable, "path": key} for key, variable in LOGIN_VARIABLES.items()
+        ]
+        yield "login", LOGIN_FOLDER, {"secret": {"secretName": secrets.name, "items": items}}
     if tls is not None:
-        # Mount only the one key: such a Secret often holds the server's private key as well.
-        secret = {"secret": {"secretName": tls.secret, "items": [{"key": tls.key, "path": CA_FILE}]}}
-        yield "tls", TLS_FOLDER, secret if user_code is None else build_config_volume(CA_FILE)
+        yield "tls", TLS_FOLDER, build_config_volume(CA_FILE)
     if user_code is not None and (user_code.files or user_code.packed_files):
         yield "files", FILES_FOLDER, build_config_volume(FILES_KEY)
     if user_code is not None and (user_code.inline or user_code.config_map):
@@ -365,7 +357,6 @@ def _iter_optional_volumes(
 
 def _build_pod_spec(
     load: LoadTest,
-    login: str | None,
     tls: Tls | None,
     image: str,
     pulls: PullPolicies,
@@ -376,13 +367,13 @@ def _build_pod_spec(
 
     The pod gets only a digest of the token.
     """
-    files = list(_iter_optional_volumes(load, login, tls))
+    files = list(_iter_optional_volumes(load, secrets, tls))
     mounts = [{"name": name, "mountPath": folder, "readOnly": True} for name, folder, _ in files]
     volumes = [{"name": name, **source} for name, _, source in files]
     env: list[Object] = [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
     if token:
         env.append({"name": TOKEN_DIGEST, "value": hashlib.sha256(token.encode()).hexdigest()})
-    if secrets is not None:
+    if secrets is not None and load.spec.own_code is not None:
         env += secrets.to_env()
     if (code := convert_locustfile(load, secrets.variables if secrets else ())) and code.requirements:
         request = encode_requirements_request(code.requirements, code.index_url, code.env)

@@ -19,10 +19,9 @@ from faultlab_operator.children.validation_messages import describe_validation_e
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
-from faultlab_operator.errors import MemberUnreachable, Refused
+from faultlab_operator.errors import Blocked, MemberUnreachable, Refused
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.loads.own_code import (
-    CannotStart,
     check_locustfile,
     describe_protocol_mismatch,
     read_ca_certificates,
@@ -155,7 +154,7 @@ class LoadTestReconciler:
     async def _start(self, load: LoadTest, kind: System[Any], system: Resource) -> float | None:
         """Creates the load's ConfigMap and Pod and sets the phase Starting, or reports what prevents that.
 
-        For a user's own code, first checks the files and copies the Secrets. Returns the seconds until the
+        First checks the files of a user's own code, and copies the Secrets. Returns the seconds until the
         next pass.
         """
         kube = self._services.kube
@@ -167,12 +166,13 @@ class LoadTestReconciler:
         speaks = kind.clients.speaks(system)
         problem = describe_protocol_mismatch(load.spec.client is not None, speaks == SPEAKS)
         reason = "WrongProtocol"
-        if not problem and (user_code := load.spec.own_code) is not None:
+        if not problem:
             try:
-                await check_locustfile(kube, namespace, user_code, speaks)
+                if (user_code := load.spec.own_code) is not None:
+                    await check_locustfile(kube, namespace, user_code, speaks)
                 ca = "" if tls is None else await read_ca_certificates(kube, namespace, tls)
                 secrets = await copy_secrets(kube, load, login)
-            except CannotStart as error:
+            except Blocked as error:
                 problem = reword_for_field(str(error), load.spec.own_field)
                 reason = error.reason
         if problem:
@@ -204,7 +204,7 @@ class LoadTestReconciler:
         certificates: str = "",
         secrets: SecretCopy | None = None,
     ) -> list[Object]:
-        """Returns the load's ConfigMap and Pod. Only a user's own code needs `certificates` and `secrets`."""
+        """Returns the load's ConfigMap and Pod."""
         clients = SYSTEMS[system.kind_name].clients
         settings = self._services.settings
         manifest = self._services.cache.get(system.kind_name, system.metadata.namespace, system.metadata.name)
@@ -214,7 +214,6 @@ class LoadTestReconciler:
             int(load.metadata.uid.replace("-", "")[:12] or "1", 16),
             settings.image,
             speaks=clients.speaks(system),
-            login=clients.login(system),
             profile=clients.load_profile((manifest or {}).get("spec") or {}),
             tls=clients.tls(system),
             certificates=certificates,

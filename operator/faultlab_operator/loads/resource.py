@@ -300,8 +300,8 @@ class LoginSecret(Model):
     """A user and its password. The load's keys have no fixed prefix, so the user needs access to all."""
 
     secret_name: SecretName = Field(
-        description="A Secret in this namespace with the keys `username` and `password`, such as one of "
-        "type kubernetes.io/basic-auth."
+        description="A Secret in this namespace with the keys `username` and `password`, and the label "
+        "`faultlab.dev/load: enabled`."
     )
 
 
@@ -390,8 +390,7 @@ class LoadTestSpec(Model):
     client_auth: LoginSecret | None = Field(
         default=None,
         description="The clients' login, if the system requires one; defaults to the user that the system "
-        "names, if any. A locustfile or a client gets it as `FAULTLAB_USERNAME` and `FAULTLAB_PASSWORD`, "
-        "if the Secret has the label `faultlab.dev/load: enabled`.",
+        "names, if any. A locustfile or a client gets it as `FAULTLAB_USERNAME` and `FAULTLAB_PASSWORD`.",
     )
     shape: Shape | None = None
     stop: Stop | None = None

@@ -1,4 +1,4 @@
-"""Gives a load that runs its author's code the values of Secrets that have opted in.
+"""Gives a load the values of Secrets that have opted in.
 
 The author may not be allowed to read Secrets, so a Secret opts in by a label. The pod never refers to that
 Secret: a kubelet reads a Secret by name when the container starts, which the author can delay, and by then
@@ -11,10 +11,10 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from faultlab.contract.labels import LOAD
 from faultlab.contract.locustfile.variables import INDEX_VARIABLE, LOGIN_VARIABLES
 from faultlab_operator.children.common import Object, build_child_metadata, compute_digest
-from faultlab_operator.errors import Conflict, NotFound, Refused
+from faultlab_operator.children.opt_in import read_opted_in
+from faultlab_operator.errors import Conflict, Refused
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.loads.locustfile import (
     MAX_VARIABLE_NAME_LENGTH,
@@ -36,7 +36,7 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
     """Checks the Secrets that the load names and copies their values; returns None if it names none.
 
     `system_login` is the Secret of the system's login, which applies if the load has no `clientAuth`. It must
-    opt in like any other, because the system may be somebody else's. Raises CannotStart, KubeError.
+    opt in like any other, because the system may be somebody else's. Raises Blocked, KubeError.
     """
     namespace = load.metadata.namespace
     spec = load.spec
@@ -58,8 +58,7 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
     for source in sources:
         values |= _extract_variables(source, secrets[source.name])
     if login is not None:
-        # Stripped, as for the lab's own clients: a file from which a Secret is made usually ends with a
-        # newline.
+        # A file from which a Secret is made usually ends with a newline.
         values |= {
             variable: _decode_text(secrets[login], key).strip() for key, variable in LOGIN_VARIABLES.items()
         }
@@ -90,49 +89,13 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
 async def list_supplied_variables(kube: KubeClient, namespace: str, sources: list[SecretSource]) -> set[str]:
     """Returns the names of the variables that a load would get from these Secrets.
 
-    Raises CannotStart or KubeError.
+    Raises Blocked or KubeError.
     """
     names: set[str] = set()
     for source in sources:
         secret = await read_opted_in(kube, namespace, source.name, [source.key] if source.key else [])
         names.update(_extract_variables(source, secret))
     return names
-
-
-async def read_opted_in(kube: KubeClient, namespace: str, name: str, keys: list[str]) -> Object:
-    """Returns the Secret if it has the label and these keys. Raises CannotStart, KubeError.
-
-    Nothing about the content of a Secret without the label is revealed, not even its keys.
-    """
-    kubectl = f"kubectl -n {namespace}"
-    label = f"{kubectl} label --overwrite secret {name} {LOAD}=enabled"
-    try:
-        secret = await kube.get("Secret", namespace, name)
-    except NotFound as error:
-        literals = " ".join(
-            f"--from-literal={key}=VALUE" for key in list(dict.fromkeys(keys))[:4] or ["NAME"]
-        )
-        raise CannotStart(
-            "NoSecret",
-            f"there is no Secret {name} in namespace {namespace}: make it with `{kubectl} create secret "
-            f"generic {name} {literals}`, and let loads read it with `{label}`",
-        ) from error
-    if (secret["metadata"].get("labels") or {}).get(LOAD) != "enabled":
-        raise CannotStart(
-            "SecretNotEnabled",
-            f"Secret {name} has not opted in to loads. If everybody who may create a LoadTest or a Scenario "
-            f"in namespace {namespace} may read it, run `{label}`",
-        )
-    data = secret.get("data") or {}
-    for key in keys or ([] if data else ["NAME"]):
-        if key not in data:
-            lacks = f"no key {key}" if keys else "no keys"
-            raise CannotStart(
-                "NoSecretKey",
-                f"Secret {name} has {lacks}: add one with `{kubectl} patch secret {name} --type=merge -p "
-                f"""'{{"stringData":{{"{key}":"VALUE"}}}}'`""",
-            )
-    return secret
 
 
 def _extract_variables(source: SecretSource, secret: Object) -> dict[str, str]:

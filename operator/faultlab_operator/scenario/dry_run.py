@@ -13,12 +13,11 @@ from pydantic import ValidationError
 
 from faultlab_operator.common.masking import describe_placeholder_problem
 from faultlab_operator.core import Cache, Key
-from faultlab_operator.errors import NotFound, Refused
+from faultlab_operator.errors import Blocked, NotFound, Refused
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.scope import check_namespace
 from faultlab_operator.judge import expectations
 from faultlab_operator.judge.figures.bounds import find_period_errors
-from faultlab_operator.loads.own_code import CannotStart
 from faultlab_operator.loads.secrets import list_supplied_variables
 from faultlab_operator.scenario.collection.capacity import find_capacity_errors
 from faultlab_operator.scenario.hit_by import find_reference_errors
@@ -77,7 +76,7 @@ async def _describe_masked_values(services: Services, scenario: Scenario) -> str
     load = scenario.spec.load
     supplied = None
     if load is not None and (own_code := load.own_code) is not None and own_code.secrets:
-        with suppress(CannotStart):  # The load reports what is wrong with a Secret.
+        with suppress(Blocked):  # The load reports what is wrong with a Secret.
             supplied = await list_supplied_variables(
                 services.kube, scenario.metadata.namespace, own_code.secrets
             )

@@ -9,9 +9,9 @@ NO_ENDPOINTS: Final = "NoEndpoints"
 
 _NeedsAChange: TypeAlias = Literal[
     "TooManyMembers", "HostNetwork", "OwnSystem", "LongName", "MovingLabel", "NamespaceNotEnabled",
-    "ExternalService", "NoSuchPort", "NoCA", "TLS",
+    "ExternalService", "NoSuchPort", "NoCA", "TLS", "SecretNotEnabled",
 ]  # fmt: skip
-_MayBeCreated: TypeAlias = Literal["NothingSelected", "NoService", "NoSecret", "UnknownLeader"]
+_MayBeCreated: TypeAlias = Literal["NothingSelected", "NoService", "NoSecret", "NoSecretKey", "UnknownLeader"]
 _MayBeSetUp: TypeAlias = Literal[
     "NotSpoken", "WrongMode", "NoTLS", "CertificateName", "CertificateUntrusted", "ClientCertificate",
     "PasswordMissing", "PasswordWrong", "ProtectedMode", "NotPermitted", "NoUser", "NoDatabase",

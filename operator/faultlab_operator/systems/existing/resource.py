@@ -86,8 +86,8 @@ class Credentials(Model):
     """Whom the lab logs in as, to ask the members how they are, and for the loads that name nobody else."""
 
     secret_name: SecretName = Field(
-        description="A Secret in this namespace with the keys `username` and `password`, such as one of "
-        "type kubernetes.io/basic-auth."
+        description="A Secret in this namespace with the keys `username` and `password`, and the label "
+        "`faultlab.dev/load: enabled`."
     )
 
 

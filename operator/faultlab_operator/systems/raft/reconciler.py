@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from faultlab.contract.member import RaftStatus
 from faultlab_operator.children.apply import REAPPLY_S, follow_pods, get_replicas
+from faultlab_operator.children.opt_in import read_opted_in
 from faultlab_operator.children.ownership import list_own_pods
 from faultlab_operator.children.reconciler import (
     CHILD_REFUSED,
@@ -19,6 +20,7 @@ from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.services import Services
 from faultlab_operator.systems.raft.children import (
+    USERS_KEY,
     build_raft_children,
     build_raft_labels,
     build_raft_selector,
@@ -89,6 +91,8 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         Also cleans up after removed members and follows the current ones. Returns the seconds until the next
         pass.
         """
+        if (auth := cluster.spec.client_auth) is not None:
+            await read_opted_in(self._services.kube, key.namespace, auth.secret_name, [USERS_KEY])
         await self._record_initial_size(key, cluster)
         pods = self._list_pods(cluster)
         pods_now = get_replicas(self._services, key)

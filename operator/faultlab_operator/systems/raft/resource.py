@@ -52,7 +52,8 @@ class ClientAuth(Model):
     """Client authentication: users, their passwords and what each may read and write."""
 
     secret_name: SecretName = Field(
-        description="A Secret in this namespace whose key `users.json` contains "
+        description="A Secret in this namespace with the label `faultlab.dev/load: enabled`, whose key "
+        "`users.json` contains "
         '{"users": [{"name", "passwordSha256", "rules": [{"prefix", "access": "read|write|all"}]}]}.'
     )
 

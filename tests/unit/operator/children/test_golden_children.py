@@ -10,7 +10,7 @@ import yaml
 
 from faultlab.contract.member import PeerAddress
 from faultlab_operator.api import LoadTest, RaftCluster
-from faultlab_operator.loads.pod import build_load_children
+from faultlab_operator.loads.pod import SecretCopy, build_load_children
 from faultlab_operator.systems.raft.children import Membership, build_raft_children, list_peer_addresses
 
 GOLDEN = Path(__file__).parent / "golden"
@@ -89,7 +89,9 @@ def rendered(name: str) -> list[dict[str, Any]]:
     if name in CLUSTERS:
         made = cluster(CLUSTERS[name])
         return build_raft_children(made, made.spec.image or IMAGE)
-    return build_load_children(load(LOADS[name]), list_peer_addresses(cluster({})), seed=42, image=IMAGE)
+    secrets = SecretCopy("demo-load-copy", ()) if "clientAuth" in LOADS[name] else None
+    members = list_peer_addresses(cluster({}))
+    return build_load_children(load(LOADS[name]), members, seed=42, image=IMAGE, secrets=secrets)
 
 
 ALL = [*CLUSTERS, *LOADS]

@@ -48,7 +48,7 @@ def test_the_pod_of_a_locustfile_gets_no_secret_and_no_token() -> None:
     spec = {"system": SYSTEM, "locustfile": {"inline": "code"}, "clientAuth": {"secretName": "other"}}
     load = LoadTest.parse({"metadata": {"name": "mine", "uid": "1"}, "spec": spec})
     config, pod = build_load_children(
-        load, (), 1, "lab", speaks="http", login="users", tls=Tls("shop-tls"), certificates=CERTIFICATE
+        load, (), 1, "lab", speaks="http", tls=Tls("shop-tls"), certificates=CERTIFICATE
     )
     assert b"secret" not in msgspec.json.encode(pod).lower()
     assert pod["spec"]["automountServiceAccountToken"] is False

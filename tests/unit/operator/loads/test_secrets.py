@@ -9,7 +9,7 @@ import pytest
 
 from faultlab.contract.load import LoadConfig
 from faultlab_operator.api import LoadTest
-from faultlab_operator.loads.own_code import CannotStart
+from faultlab_operator.errors import Blocked
 from faultlab_operator.loads.secrets import MAX_TOTAL_BYTES, copy_secrets
 
 from tests.support.polling import until
@@ -112,7 +112,7 @@ async def test_no_field_reaches_a_secret_without_the_label(lab: Lab, labels: dic
     ]
     command = f"kubectl -n {NAMESPACE} label --overwrite secret private faultlab.dev/load=enabled"
     for load_test, system_login in ways:
-        with pytest.raises(CannotStart, match=command) as refusal:
+        with pytest.raises(Blocked, match=command) as refusal:
             await copy_secrets(lab.services.kube, load_test, system_login)
         assert refusal.value.reason == "SecretNotEnabled"
 
@@ -126,13 +126,13 @@ async def test_the_copy_belongs_to_one_load_and_is_made_once(lab: Lab) -> None:
     made = lab.get("Secret", copy.name) or {}
     assert [owner["uid"] for owner in made["metadata"]["ownerReferences"]] == [mine.metadata.uid]
     assert made["immutable"]
-    assert not made["data"].keys() & LOGIN.keys(), "a store's clientAuth needs no label"
-    with pytest.raises(CannotStart, match="has not opted in"):
+    assert not made["data"].keys() & LOGIN.keys(), "the copy is no login"
+    with pytest.raises(Blocked, match="has not opted in"):
         await copy_secrets(kube, load({"name": copy.name}), None)
 
     await kube.delete("Secret", NAMESPACE, copy.name)
     make_secret(lab, copy.name, {"env.username": b"other", "env.password": b"other"}, labels={})
-    with pytest.raises(CannotStart, match="another Secret has the name"):
+    with pytest.raises(Blocked, match="another Secret has the name"):
         await copy_secrets(kube, mine, None)
 
 
@@ -157,6 +157,6 @@ async def test_a_secret_that_cannot_serve_is_refused_with_the_remedy(
 ) -> None:
     if data is not None:
         make_secret(lab, "api", data)
-    with pytest.raises(CannotStart, match=says) as refusal:
+    with pytest.raises(Blocked, match=says) as refusal:
         await copy_secrets(lab.services.kube, load({"name": "api", **source}), None)
     assert "marker" not in str(refusal.value)

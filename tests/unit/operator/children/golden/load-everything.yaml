@@ -208,4 +208,9 @@ spec:
       sizeLimit: 64Mi
   - name: login
     secret:
-      secretName: demo-login
+      secretName: demo-load-copy
+      items:
+      - key: env.FAULTLAB_USERNAME
+        path: username
+      - key: env.FAULTLAB_PASSWORD
+        path: password

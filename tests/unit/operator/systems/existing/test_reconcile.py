@@ -59,7 +59,8 @@ def make_pod(
 
 def make_login(lab: Lab) -> None:
     data = {key: base64.b64encode(b"default").decode() for key in ("username", "password")}
-    lab.registry.create("secrets", {"metadata": {"name": "login", "namespace": NAMESPACE}, "data": data})
+    metadata = {"name": "login", "namespace": NAMESPACE, "labels": {"faultlab.dev/load": "enabled"}}
+    lab.registry.create("secrets", {"metadata": metadata, "data": data})
 
 
 def read_condition(lab: Lab, condition: str = "Ready") -> tuple[str | None, str | None]:
@@ -136,7 +137,8 @@ async def test_a_load_speaks_as_the_store_does_and_logs_in_as_the_system_says(
     )  # fmt: skip
     assert not config.sessions, "so that no write is sent again, which might be applied twice"
     mounted = [volume["secret"]["secretName"] for volume in pod["spec"]["volumes"] if "secret" in volume]
-    assert mounted == ["login"]
+    (copy,) = (lab.get("Secret", name) or {} for name in mounted)
+    assert copy["data"].keys() == {"env.FAULTLAB_USERNAME", "env.FAULTLAB_PASSWORD"}
 
 
 async def test_what_is_wrong_is_reported_with_what_to_write_and_passes_once_it_is_put_right(
@@ -171,6 +173,8 @@ async def test_what_is_wrong_is_reported_with_what_to_write_and_passes_once_it_i
     await refused("NoSecret", "kubectl -n lab create secret generic login")
     make_login(lab)
     await until(lambda: read_condition(lab) == ("True", "AllMembersReady"), within_s=5)
+    lab.registry.patch("secrets", NAMESPACE, "login", {"metadata": {"labels": None}})
+    await refused("SecretNotEnabled", "label --overwrite secret login faultlab.dev/load=enabled")
     apply(lab, port=port, leader="redis-7")
     await refused("UnknownLeader", "write one of redis-0")
 

@@ -132,7 +132,7 @@ async def test_the_ca_comes_from_a_secret_and_reaches_the_load(
     async with running_lab(members) as lab:
         lab.registry.create("secrets", {"metadata": {"name": "ca", "namespace": NAMESPACE}, "data": data})
         make_pod(lab, "redis-0", HERE)
-        for key, says in (("both", "a private key"), ("text", "no certificate"), ("none", "no usable key")):
+        for key, says in (("both", "a private key"), ("text", "no certificate"), ("none", "key none of")):
             apply(lab, port=port, tls={"caSecret": {"name": "ca", "key": key}})
             await until(
                 lambda says=says: says in lab.condition("ExistingSystem", "guest", "Ready").get("message", "")
@@ -143,3 +143,4 @@ async def test_the_ca_comes_from_a_secret_and_reaches_the_load(
         made = await until(lambda: lab.get("ConfigMap", "load-load-config"))
     config = msgspec.json.decode(made["data"]["config.json"], type=LoadConfig)
     assert (bool(config.ca_file), config.server_name) == (True, NAME)
+    assert made["data"]["ca.crt"].encode() == certificates.ca

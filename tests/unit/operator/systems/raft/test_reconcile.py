@@ -335,3 +335,15 @@ async def test_a_new_key_restarts_all_members_once(lab: Lab, members: list[Any])
     await ready(lab)
     await asyncio.sleep(5)  # In virtual time.
     assert sorted(lab.deleted_pods) == ["demo-0", "demo-1", "demo-2"]
+
+
+async def test_members_get_no_secret_that_has_not_opted_in(lab: Lab) -> None:
+    metadata = {"name": "private", "namespace": NAMESPACE}
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"users.json": "e30="}}
+    await lab.services.kube.create(secret)
+    lab.apply("RaftCluster", "demo", {"clientAuth": {"secretName": "private"}})
+    await until(lambda: lab.condition("RaftCluster", "demo", "Ready").get("reason") == "SecretNotEnabled")
+    assert lab.get("StatefulSet", "demo") is None
+    labels = {"faultlab.dev/load": "enabled"}
+    await lab.services.kube.patch("Secret", NAMESPACE, "private", {"metadata": {"labels": labels}})
+    await until(lambda: lab.get("StatefulSet", "demo"))
