@@ -4,7 +4,7 @@
 #
 # With a password, after creating the Secret in docs/systems/raft-security.md:
 #
-#   faultlab run fallacy-secure --set clientAuth.secretName=login --set load.clientAuth.secretName=login
+#   faultlab run fallacy-secure --set clientAuth.secretName=login --set load.clientAuth.secretName=login --set expect.0.forbidden=true
 apiVersion: faultlab.dev/v1alpha1
 kind: Scenario
 metadata:

@@ -3,12 +3,10 @@
 import copy
 import re
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from typing import Any, Final
 
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import MAX_DEPTH, parse_value
-from faultlab_operator.quantities import parse_quantity
 
 Document = dict[str, Any]
 
@@ -42,12 +40,6 @@ SCENARIO_FIELDS: Final = frozenset(
     }
 )
 """The fields of a scenario's spec. A path that starts with any other name refers to the system under load."""
-NEUTRAL_FIELDS: Final = frozenset(
-    {"title", "description", "expect", "abortWhen", "cleanup", "timeout", "checkTimeout", "seed"}
-    | {"auditTimeout", "alternatives", "unpreventable", "invocation", "diagnostics"}
-    | {"minimumOperationsPerFault"}
-)
-"""Fields that change neither systems, load nor faults, and so cannot prevent an anomaly."""
 ENV: Final = "env"
 """The prefix of a variable of the scenario's own containers."""
 MAX_PREVENTED_BY_LENGTH: Final = 256
@@ -64,12 +56,8 @@ def apply_overrides(
     A path consists of field names and, in lists, of indexes from 0. The API server decides later whether such
     a field exists. Raises InputError if a path cannot be followed. `check` is called after each setting, with
     the scenario so far and a label that names the setting.
-
-    If the settings change the run, its expected anomalies need no longer occur. They are marked as `adHoc`
-    until `declare_settings` is called.
     """
     varied = copy.deepcopy(scenario)
-    causes = []
     for setting in settings:
         path, equals, text = setting.partition("=")
         # The value may be a secret, and it is part of `path` if a colon or a space replaces the `=`.
@@ -81,56 +69,24 @@ def apply_overrides(
             raise InputError(f"--set: the path is nested more than {MAX_DEPTH} levels deep")
         value = _parse_override_value(path, text)
         spec = _ensure_field(varied, "spec")
-        before = copy.deepcopy(varied)
         if names[0] == ENV:
             _set_variable(spec, ".".join(names[1:]), value, shown_path)
         else:
             target = spec if names[0] in SCENARIO_FIELDS else _find_system_under_load(spec, shown_path)
             _set_at_path(target, names, value, text, shown_path)
         check(varied, f"--set {path}")
-        if names[0] not in NEUTRAL_FIELDS and not is_same_experiment(before, varied):
-            causes.append(setting)
-    if causes and (len(causes) == 1 or not is_same_experiment(scenario, varied)):
-        # An anomaly that --set itself asks for is expected under the new settings.
-        original = get_list_entries(scenario.get("spec") or {}, "expect")
-        for entry in get_list_entries(varied["spec"], "expect"):
-            if "anomaly" in entry and entry in original:
-                entry |= {"preventedBy": ", ".join(causes)[:MAX_PREVENTED_BY_LENGTH], "adHoc": True}
     return varied
 
 
-def declare_settings(scenario: Document) -> None:
-    """Marks the applied settings as those of an alternative or a lesson, which may prevent an anomaly."""
-    for entry in get_list_entries(scenario["spec"], "expect"):
-        entry.pop("adHoc", None)
+def declare_settings(varied: Document, original: Document, settings: Sequence[str]) -> None:
+    """Lets the settings of an alternative or a lesson prevent the anomalies that `original` expects.
 
-
-def is_same_experiment(first: Document, second: Document) -> bool:
-    """Returns whether two scenarios differ at most in neutral fields, labels, annotations and spelling."""
-    specs = [fill_defaults(scenario.get("spec") or {}) for scenario in (first, second)]
-    fields = (specs[0].keys() | specs[1].keys()) - NEUTRAL_FIELDS
-    return all(_normalize(specs[0].get(field)) == _normalize(specs[1].get(field)) for field in fields)
-
-
-def _normalize(node: Any, *, is_quantity: bool = False) -> Any:
-    """Returns a value without labels, annotations and nulls, and with durations and quantities as numbers."""
-    from faultlab_operator.resources.duration import Duration  # Slow to import, and only --set needs it.
-
-    if isinstance(node, list):
-        return [_normalize(child) for child in node]
-    if not isinstance(node, dict):
-        with suppress(ValueError):
-            return round(parse_quantity(str(node)), 9) if is_quantity else (round(Duration(str(node)).ms, 6),)
-        return node
-    metadata = node.get("metadata")
-    if isinstance(metadata, dict):
-        kept = {field: value for field, value in metadata.items() if field not in ("labels", "annotations")}
-        node = {**node, "metadata": kept or None}
-    return {
-        field: _normalize(value, is_quantity=is_quantity or field == "resources")
-        for field, value in node.items()
-        if value is not None
-    }
+    `varied` has those settings applied. An anomaly that they ask for themselves must still occur.
+    """
+    expected = get_list_entries(original.get("spec") or {}, "expect")
+    for entry in get_list_entries(varied["spec"], "expect"):
+        if settings and "anomaly" in entry and entry in expected:
+            entry["preventedBy"] = ", ".join(settings)[:MAX_PREVENTED_BY_LENGTH]
 
 
 def _parse_override_value(path: str, text: str) -> Any:
@@ -170,7 +126,7 @@ def fill_defaults(spec: Document) -> Document:
 
     Comparing such copies shows that setting a field to its default changes nothing.
     """
-    from faultlab_operator.kinds import KINDS  # Slow to import, and only --set needs it.
+    from faultlab_operator.kinds import KINDS  # Slow to import.
     from faultlab_operator.scenario.manifests import fill_defaults
 
     try:

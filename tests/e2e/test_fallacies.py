@@ -16,7 +16,7 @@ def assert_prevented(lab: Lab, namespace: str, out: Path, name: str, *settings: 
     options = [word for setting in settings for word in ("--set", setting)]
     code, verdict = lab.run(ROOT / "chaos" / "scenarios" / f"{name}.yaml", out, "-n", namespace, *options)
     assert code == 0, out.with_suffix(".log").read_text()
-    assert verdict["checks"][0]["preventedBy"]
+    assert verdict["checks"][0]["damage"] is None
 
 
 def test_sessions_count_once(world_lab: Lab, namespace: str, tmp_path: Path) -> None:
@@ -35,6 +35,7 @@ def test_a_password_stops_the_stranger(world_lab: Lab, namespace: str, tmp_path:
     )
     assert world_lab.faultlab("apply", "-n", namespace, "-f", str(secret)).returncode == 0
     settings = ("clientAuth.secretName=login", "load.clientAuth.secretName=login", "cleanup=never")
+    settings += ("expect.0.forbidden=true",)
     assert_prevented(world_lab, namespace, tmp_path / "out", "fallacy-secure", *settings)
     (stranger,) = world_lab.objects("pods", namespace, "app=stranger")
     assert "NOAUTH" in world_lab.faultlab("logs", "-n", namespace, stranger["metadata"]["name"]).stdout

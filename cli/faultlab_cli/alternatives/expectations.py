@@ -1,6 +1,6 @@
 """Derives what a run of an alternative expects.
 
-A Pass must prove that the alternative keeps its promise. Applying its settings with `--set` would not.
+A Pass must prove that the alternative keeps its promise.
 """
 
 # Imports inside functions are deferred: a run without an alternative starts faster without the checker.
@@ -11,15 +11,12 @@ from faultlab_cli.errors import CliError
 from faultlab_operator.overrides import Document, declare_settings, get_list_entries
 
 
-def rewrite_expectations(
-    alternative: Document, varied: Document, original: Document, further_settings: str = ""
-) -> Document:
+def rewrite_expectations(alternative: Document, varied: Document, original: Document) -> Document:
     """Rewrites `spec.expect` of `varied`, which is the scenario `original` with the alternative's settings.
 
     Anomalies that the alternative prevents become forbidden. An anomaly that it shows replaces the check that
-    the anomaly violates. `further_settings` names other settings in effect, with which those anomalies may or
-    may not occur. Returns the fields of `spec.invocation` that describe the alternative. Raises CliError for
-    an unknown anomaly.
+    the anomaly violates. Returns the fields of `spec.invocation` that describe the alternative. Raises
+    CliError for an unknown anomaly.
     """
     from faultlab_operator.judge.expectations import list_anomaly_names
 
@@ -30,16 +27,14 @@ def rewrite_expectations(
     waived = alternative.get("waives") or ()
     removed_components = list(_list_component_names(original) - _list_component_names(varied))
     spec = varied.setdefault("spec", {})
-    if not further_settings:
-        declare_settings(varied)
+    declare_settings(varied, original, alternative.get("set") or ())
     expect = [
         entry
         for entry in _get_expectations(spec)
         if entry.get("check") not in waived and entry.get("of") not in removed_components
     ]
-    if not further_settings:
-        for anomaly in prevents:
-            _forbid(expect, anomaly)
+    for anomaly in prevents:
+        _forbid(expect, anomaly)
     side_effects = []
     ruled_out = []
     for anomaly in shows:
@@ -50,8 +45,6 @@ def rewrite_expectations(
             _expect_anomaly(expect, anomaly)
         for entry in _find_entries(expect, "anomaly", anomaly):
             entry.pop("preventedBy", None)
-            if further_settings:
-                entry |= {"preventedBy": further_settings, "adHoc": True}
     spec["expect"] = expect
     return {"alternative": alternative.get("title"), "sideEffects": side_effects, "ruledOut": ruled_out}
 

@@ -16,13 +16,7 @@ from faultlab_cli.library import SCENARIOS, SUFFIXES
 from faultlab_cli.manifest_files import Manifest, read_file
 from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_series
-from faultlab_operator.overrides import (
-    MAX_PREVENTED_BY_LENGTH,
-    NEUTRAL_FIELDS,
-    Document,
-    get_list_entries,
-    is_same_experiment,
-)
+from faultlab_operator.overrides import Document, get_list_entries
 
 AS_WRITTEN: Final = "As written"
 
@@ -116,24 +110,14 @@ def apply_request(scenario: Document, request: RunRequest) -> Variant:
     """Returns the scenario with the request's settings applied. Raises CliError.
 
     Settings that include all those of an alternative count as that alternative, so a command copied from a
-    verdict must deliver what the verdict promised. Further settings may change the outcome, and the run then
-    passes either way.
+    verdict must deliver what the verdict promised. Any other setting leaves `expect` as it is.
     """
     alternative = _match_alternative(scenario, request.settings)
     document = apply_settings(scenario, request.settings)
     if alternative is None:
         return Variant(_apply_request(document, request))
     further_settings = tuple(setting for setting in request.settings if setting not in alternative["set"])
-    causes = [
-        setting
-        for setting in further_settings
-        if _get_setting_field(setting).partition(".")[0] not in NEUTRAL_FIELDS
-    ]
-    if causes and is_same_experiment(apply_settings(scenario, alternative["set"]), document):
-        causes = []
-    alternative_fields = rewrite_expectations(
-        alternative, document, scenario, further_settings=", ".join(causes)[:MAX_PREVENTED_BY_LENGTH]
-    )
+    alternative_fields = rewrite_expectations(alternative, document, scenario)
     return Variant(
         _apply_request(document, replace(request, settings=further_settings), alternative_fields),
         alternative.get("title"),

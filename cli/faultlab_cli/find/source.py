@@ -172,9 +172,7 @@ def _convert_anomaly(entry: object) -> object:
     if not isinstance(entry, dict) or entry.get("anomaly") not in known:
         return entry
     bounds = {
-        key: value
-        for key, value in entry.items()
-        if key not in ("anomaly", "preventedBy", "adHoc", "forbidden")
+        key: value for key, value in entry.items() if key not in ("anomaly", "preventedBy", "forbidden")
     }
     return {"check": find_check_for_anomaly(entry["anomaly"]), **bounds}
 

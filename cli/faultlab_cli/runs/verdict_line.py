@@ -56,8 +56,6 @@ def _explain_verdict(verdict: VerdictDocument, summary: Summary) -> tuple[str, l
                 [f"{join_names(undecided)} could not be decided"] if undecided and not verdict.doubts else []
             )
             return "This run proves nothing either way", details
-        case "held" if ad_hoc := [str(check.prevented_by) for check in checks if check.ad_hoc]:
-            return "The anomaly did not occur with these settings", ad_hoc
         case "held":
             return ("The check passed" if len(checks) == 1 else f"All {len(checks)} checks passed"), []
 

@@ -22,17 +22,12 @@ Harm = Literal["", "shown", "broken"]
 def get_check_state(check: CheckRecord) -> CheckState:
     """Returns the word to display for a check: its result, `pass`, `fail` or `unknown`.
 
-    A passed check of an expected anomaly is `shown` instead, or `prevented` if it names declared
+    A passed check of an expected anomaly is `shown` instead, or `prevented` if it names the
     settings that prevented the anomaly.
     """
-    if check.result != "pass" or check.anomaly is None or check.ad_hoc:
+    if check.result != "pass" or check.anomaly is None:
         return check.result
     return "prevented" if check.prevented_by else "shown"
-
-
-def describe_absence(settings: str, *, ad_hoc: bool) -> str:
-    """Returns a phrase for an anomaly that did not occur. Only declared settings are named as the cause."""
-    return f"did not occur with these settings ({settings})" if ad_hoc else f"prevented by {settings}"
 
 
 def classify_harm(figure: Figure, summary: Summary) -> Harm:

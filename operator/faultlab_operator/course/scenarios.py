@@ -29,12 +29,13 @@ def build_lesson_manifest(live: Live, library: Path) -> Document:
     """
     file = library / f"{live.scenario}.yaml"
     try:
-        manifest = apply_overrides(parse_value(file.read_text("utf-8"), file.name), live.set)
+        original = parse_value(file.read_text("utf-8"), file.name)
+        manifest = apply_overrides(original, live.set)
     except FileNotFoundError as error:
         raise CourseError(f"the lab's library has no scenario {live.scenario}") from error
     except InputError as error:
         raise CourseError(str(error)) from error
-    declare_settings(manifest)
+    declare_settings(manifest, original, live.set)
     # The lesson's second run needs the same names, whatever the verdict of the first.
     manifest["spec"]["cleanup"] = "always"
     if live.set:

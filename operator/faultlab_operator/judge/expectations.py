@@ -239,7 +239,7 @@ def _invert_result(entry: ExpectEntry, record: CheckRecord) -> CheckRecord:
     An anomaly that did not occur fails the entry, unless a setting was meant to prevent it.
     """
     if entry.prevented_by and (record.result == "pass" or was_never_tested(record)):
-        return mark_prevented(record, entry.prevented_by, ad_hoc=bool(entry.ad_hoc))
+        return mark_prevented(record, entry.prevented_by)
     if record.result == "fail":
         text = f"{ANOMALY_OCCURRED}{record.message}"
         return msgspec.structs.replace(record, result="pass", message=text)

@@ -48,7 +48,6 @@ class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
     tolerance: Tolerance | None = None
     drain_timeout: str | None = None
     ignore_keep_alive_races: bool | None = None
-    ad_hoc: bool | None = None
     baseline: tuple[LinkRate, ...] | None = None
 
     @property

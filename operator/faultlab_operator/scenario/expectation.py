@@ -178,12 +178,7 @@ class Expectation(Model):
     prevented_by: Annotated[str, Field(min_length=1, max_length=256)] | None = Field(
         default=None,
         description="Settings that may prevent the anomaly, such as lease=8s. If it does not occur, it "
-        "is reported as prevented by them and the run can pass. `faultlab run --set` fills this in.",
-    )
-    ad_hoc: bool | None = Field(
-        default=None,
-        description="The settings in preventedBy are not those of a declared alternative. The run can still "
-        "pass, but only says that the anomaly did not occur with them. `faultlab run --set` fills this in.",
+        "is reported as prevented by them and the run can pass. An alternative's `set` fills this in.",
     )
     forbidden: bool | None = Field(
         default=None,

@@ -37,7 +37,7 @@ def nemesis(run: Run, match: re.Match[str]) -> Values:
 SETTING = r"[\w.]+=(?:\[.*?\]|\{.*?\}|\S+?)"
 
 
-@rule(rf"(?:Prevented by |^Setting |these settings \()({SETTING}(?:, {SETTING})*)(?:\)?:| prevented) ")
+@rule(rf"(?:Prevented by |^Setting )({SETTING}(?:, {SETTING})*)(?::| prevented) ")
 def settings(run: Run, _: re.Match[str]) -> Values:
     expect = json.loads((run.directory / "run.json").read_text())["spec"]["expect"]
     return [(entry["preventedBy"],) for entry in expect if "preventedBy" in entry]

@@ -125,17 +125,15 @@ def test_what_an_alternative_shows_replaces_its_check_and_waived_checks_go() -> 
     assert spec["invocation"]["ruledOut"] == ["booksUnbalanced"]
 
 
-def test_with_further_settings_the_outcome_is_open() -> None:
-    blocked, unbalanced = requested("two-phase-commit-blocks", "transactions=none", "load.users=5")["expect"]
-    assert "forbidden" not in blocked
-    assert unbalanced == {"anomaly": "booksUnbalanced", "preventedBy": "load.users=5", "adHoc": True}
-    assert blocked["adHoc"]
-
-
-def test_a_further_label_leaves_an_alternative_its_promise() -> None:
+def test_further_settings_leave_an_alternative_its_promise() -> None:
     name, setting = "two-phase-commit-blocks", "transactions=none"
-    labelled = requested(name, setting, "systems.0.metadata.labels.team=a")
-    assert labelled["expect"] == requested(name, setting)["expect"]
+    assert requested(name, setting, "load.users=5")["expect"] == requested(name, setting)["expect"]
+
+
+@pytest.mark.parametrize(("value", "is_forbidden"), [("no", False), ("always", True)])
+def test_only_a_declared_alternative_turns_an_expected_anomaly_around(value: str, is_forbidden: bool) -> None:
+    (entry,) = requested("redis-power-failure", f"env.APPENDFSYNC={value}")["expect"]
+    assert ("forbidden" in entry, "preventedBy" in entry) == (is_forbidden, is_forbidden)
 
 
 @pytest.mark.parametrize("last", ["transactions=twoPhaseCommit", "expect.0.anomaly=blocked"])

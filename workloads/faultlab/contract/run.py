@@ -237,8 +237,6 @@ class CheckRecord(msgspec.Struct, frozen=True, rename="camel"):
     """A clause for a check that passed, which says more than its declaration, such as the measured value."""
     busy_machine: bool = False
     """True if the result is `unknown` because a busy machine may have caused what was measured."""
-    ad_hoc: bool = False
-    """True if `prevented_by` is no declared alternative, so that nothing shows it to be the cause."""
     unsettled: bool = False
     """True if an audit found accepted work that was not lost, but unfinished when its wait ended."""
 

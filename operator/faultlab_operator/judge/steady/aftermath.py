@@ -1,6 +1,6 @@
 """Decides `workResumes` and `errorsStop`, which look behind a service's front door. Pure.
 
-A verdict is public, so these checks give names and counts. The logs are quoted only in `lead.json`.
+CI systems publish a verdict, so these checks give names and counts. Only `lead.json` quotes the logs.
 """
 
 from collections import Counter

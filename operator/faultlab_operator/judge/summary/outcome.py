@@ -5,7 +5,6 @@ from collections.abc import Iterable, Sequence
 from faultlab.contract.run import CheckRecord, Verdict
 from faultlab.contract.summary import Tone
 from faultlab.text import join_names
-from faultlab_operator.common.presentation import describe_absence
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.steady.catalog import AUDIT
 
@@ -36,7 +35,7 @@ def choose_tone(verdict: Verdict, checks: Sequence[CheckRecord]) -> Tone:
         return "broken" if verdict == "Fail" else "unproven"
     if any(is_demonstrated_anomaly(check) for check in checks):
         return "shown"
-    return "prevented" if any(check.prevented_by and not check.ad_hoc for check in checks) else "held"
+    return "prevented" if any(check.prevented_by for check in checks) else "held"
 
 
 def describe_outcome(verdict: Verdict, checks: Sequence[CheckRecord]) -> str:
@@ -60,9 +59,7 @@ def _describe_preventions(checks: Sequence[CheckRecord]) -> list[str]:
     by_opening: dict[str, list[str]] = {}
     for check in checks:
         if check.prevented_by is not None:
-            absence = describe_absence(check.prevented_by, ad_hoc=check.ad_hoc)
-            opening = f"The anomaly {absence}" if check.ad_hoc else f"Prevented by {check.prevented_by}"
-            by_opening.setdefault(opening, []).append(_describe_success(check))
+            by_opening.setdefault(f"Prevented by {check.prevented_by}", []).append(_describe_success(check))
     return [_format_sentence(opening, clauses) for opening, clauses in by_opening.items()]
 
 

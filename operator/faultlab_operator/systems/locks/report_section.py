@@ -14,7 +14,6 @@ from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.text import format_count, join_names
 from faultlab_operator.common.formatting import format_history_time, format_milliseconds
-from faultlab_operator.common.presentation import describe_absence
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
@@ -241,9 +240,8 @@ def _describe_expectation(
     reasons = []
     for name in expectations:
         if entry := prevented.get(name):
-            ad_hoc = bool(entry.get("adHoc"))
-            descriptions.append((EXPECTED if ad_hoc else PREVENTED)[name])
-            reasons.append(describe_absence(entry["preventedBy"], ad_hoc=ad_hoc))
+            descriptions.append(PREVENTED[name])
+            reasons.append(f"prevented by {entry['preventedBy']}")
         else:
             descriptions.append(EXPECTED[name])
             reasons.append(REASONS.get((lock, name), ""))

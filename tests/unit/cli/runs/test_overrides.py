@@ -14,7 +14,7 @@ from faultlab_cli.library import SCENARIOS
 from faultlab_cli.runs.comparison import compare, find_earlier_run
 from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_scenario
-from faultlab_operator.overrides import SCENARIO_FIELDS, is_same_experiment
+from faultlab_operator.overrides import SCENARIO_FIELDS
 from faultlab_operator.scenario.resource import ScenarioSpec
 
 from tests.unit.cli.runs.test_run import VERDICT
@@ -148,39 +148,8 @@ def test_without_a_load_a_field_belongs_to_the_only_system() -> None:
         apply_settings(document, ["lease=8s"])
 
 
-@pytest.mark.parametrize(
-    ("settings", "causes"),
-    [
-        (["lease=8s", "seed=4"], ["lease=8s", "lease=8s"]),
-        (["title=Mine", "timeout=5m"], []),
-        (["warmUp.minimumOperationsPerSecond=0"], []),
-        (["lease=2000ms"], []),
-        (["lease=8s", "lease=2s"], []),
-        (["systems.0.metadata.labels={team: a}", "systems.0.metadata.annotations.note=b"], []),
-        (["systems.0.metadata.labels.team=a", "settle=9s"], ["settle=9s", "settle=9s"]),
-        (["lease=8s", "expect.1.of=etcd"], ["lease=8s"]),
-    ],
-)
-def test_only_a_setting_that_changes_the_run_can_prevent_its_anomalies(settings, causes) -> None:
-    expect = apply_settings(locks(), settings)["spec"]["expect"]
-    assert [entry["preventedBy"] for entry in expect if "preventedBy" in entry] == causes
-    assert all(entry.get("adHoc", False) == ("preventedBy" in entry) for entry in expect)
-
-
-@pytest.mark.parametrize(
-    ("setting", "is_same"),
-    [
-        ("metadata.labels.team=a", True),
-        ("spec.containers.0.resources.limits={cpu: 0.5, memory: 1024Mi}", True),
-        ("spec.containers.0.resources.limits.cpu=2", False),
-        ("spec.nodeName=null", True),
-    ],
-)
-def test_a_workload_is_compared_by_value(setting: str, is_same: bool) -> None:
-    pod = {"containers": [{"resources": {"limits": {"cpu": "500m", "memory": "1Gi"}}}]}
-    document = {"spec": {"systems": [{"kind": "Deployment", "spec": {"template": {"spec": pod}}}]}}
-    varied = apply_settings(document, [f"systems.0.spec.template.{setting}"])
-    assert is_same_experiment(document, varied) == is_same
+def test_a_setting_leaves_the_expectations_alone() -> None:
+    assert apply_settings(locks(), ["lease=8s"])["spec"]["expect"] == locks()["spec"]["expect"]
 
 
 def test_every_field_of_a_scenario_can_be_set() -> None:

@@ -6,8 +6,6 @@ import pytest
 from faultlab.contract.load import PROCESSES_PER_WORKER
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event
-from faultlab_cli.runs.verdict_line import format_verdict_line
-from faultlab_operator.common.presentation import get_check_state
 from faultlab_operator.judge.invariants import InvariantResult, Scope
 from faultlab_operator.judge.prevention import was_never_tested
 
@@ -72,16 +70,10 @@ def test_a_prevented_anomaly_passes_and_excuses_nothing_else(tmp_path, expect, r
 
 
 @pytest.mark.slow
-def test_settings_of_no_alternative_are_not_named_as_the_cause(tmp_path):
+def test_a_stored_run_with_the_field_adhoc_is_still_judged(tmp_path):
     made = sample()
     made.change(spec={**SPEC, "expect": [PREVENTED | {"adHoc": True}]})
-    verdict = judged(made, tmp_path)
-    assert verdict.verdict == "Pass"
-    line = format_verdict_line(verdict, verdict.lesson, 200).plain
-    for text in (line, verdict.lesson.happened, verdict.checks[0].message, " ".join(verdict.story)):
-        assert mentions(text, "did not occur with these settings", "reads=readIndex")
-        assert "prevented" not in text.lower()
-    assert (verdict.lesson.tone, get_check_state(verdict.checks[0])) == ("held", "pass")
+    assert judged(made, tmp_path).verdict == "Pass"
 
 
 def test_an_undecided_invariant_is_not_taken_for_one_that_was_never_tested():

@@ -189,10 +189,6 @@ def test_waiting_counts_through_retries_even_behind_a_valid_lease(outcome: Event
     summary = script.build_section({"anomaly": "staleWriteAccepted", "preventedBy": "lease=8s"})
     assert_mentions(summary.parts[0].happened, "3 acquisitions", "34 %", "6.6 s")
     assert summary.parts[0].why == "prevented by lease=8s"
-    (part,) = script.build_section(
-        {"anomaly": "staleWriteAccepted", "preventedBy": "a=b", "adHoc": True}
-    ).parts
-    assert "prevented" not in part.expected + part.why
     assert summary.headline == (
         Mentioning("redlock", "6.8 s", "clients", "got", "6.6 s", "holder", "0.0 s", "6.7 s"),
     )
