@@ -182,8 +182,8 @@ spec:
                 description: For servers that ask for a password; none when left out.
                 properties:
                   secretName:
-                    description: A Secret in this namespace with the keys `username` and `password`, such
-                      as one of type kubernetes.io/basic-auth.
+                    description: 'A Secret in this namespace with the keys `username` and `password`,
+                      and the label `faultlab.dev/load: enabled`.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:

@@ -771,13 +771,13 @@ spec:
                 - serializable
                 type: string
               clientAuth:
-                description: 'The clients'' login, if the system requires one; defaults to the user that
+                description: The clients' login, if the system requires one; defaults to the user that
                   the system names, if any. A locustfile or a client gets it as `FAULTLAB_USERNAME` and
-                  `FAULTLAB_PASSWORD`, if the Secret has the label `faultlab.dev/load: enabled`.'
+                  `FAULTLAB_PASSWORD`.
                 properties:
                   secretName:
-                    description: A Secret in this namespace with the keys `username` and `password`, such
-                      as one of type kubernetes.io/basic-auth.
+                    description: 'A Secret in this namespace with the keys `username` and `password`,
+                      and the label `faultlab.dev/load: enabled`.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:

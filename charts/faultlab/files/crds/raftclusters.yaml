@@ -140,8 +140,9 @@ spec:
                   is read again when it changes.
                 properties:
                   secretName:
-                    description: 'A Secret in this namespace whose key `users.json` contains {"users":
-                      [{"name", "passwordSha256", "rules": [{"prefix", "access": "read|write|all"}]}]}.'
+                    description: 'A Secret in this namespace with the label `faultlab.dev/load: enabled`,
+                      whose key `users.json` contains {"users": [{"name", "passwordSha256", "rules": [{"prefix",
+                      "access": "read|write|all"}]}]}.'
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:

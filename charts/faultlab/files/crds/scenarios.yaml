@@ -898,13 +898,13 @@ spec:
                     - serializable
                     type: string
                   clientAuth:
-                    description: 'The clients'' login, if the system requires one; defaults to the user
+                    description: The clients' login, if the system requires one; defaults to the user
                       that the system names, if any. A locustfile or a client gets it as `FAULTLAB_USERNAME`
-                      and `FAULTLAB_PASSWORD`, if the Secret has the label `faultlab.dev/load: enabled`.'
+                      and `FAULTLAB_PASSWORD`.
                     properties:
                       secretName:
-                        description: A Secret in this namespace with the keys `username` and `password`,
-                          such as one of type kubernetes.io/basic-auth.
+                        description: 'A Secret in this namespace with the keys `username` and `password`,
+                          and the label `faultlab.dev/load: enabled`.'
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -1830,13 +1830,8 @@ spec:
                       minLength: 1
                       type: string
                       description: Settings that may prevent the anomaly, such as lease=8s. If it does
-                        not occur, it is reported as prevented by them and the run can pass. `faultlab
-                        run --set` fills this in.
-                    adHoc:
-                      type: boolean
-                      description: The settings in preventedBy are not those of a declared alternative.
-                        The run can still pass, but only says that the anomaly did not occur with them.
-                        `faultlab run --set` fills this in.
+                        not occur, it is reported as prevented by them and the run can pass. An alternative's
+                        `set` fills this in.
                     forbidden:
                       type: boolean
                       description: 'The anomaly must not occur: the run fails if it does. An alternative''s
