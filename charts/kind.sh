@@ -8,7 +8,7 @@
 #   KIND_START_SECONDS    how long started nodes may take to answer 120
 #   FAULTLAB_PAGES_PORT   this machine's port of the lab's pages    8080 (taken when the cluster is made)
 #   FAULTLAB_LOCUST_PORT  this machine's port of Locust's page      8089 (likewise)
-# Needs bash 3.2 or later, docker, kind, kubectl, helm 3.14 or later.
+# Needs bash 3.2 or later, docker (or Podman's shim of that name), kind, kubectl, helm 3.14 or later.
 # Every step may be run again; `up` goes on where it stopped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -113,7 +113,9 @@ how_to_get() {
   machine=$(uname -m | sed 's/^x86_64$/amd64/;s/^aarch64$/arm64/')
   case $1 in
     docker)
-      if [ "$system" = darwin ]; then
+      if command -v podman >/dev/null; then
+        say "printf '#!/bin/sh\\nexec podman \"\$@\"\\n' | sudo tee /usr/local/bin/docker && sudo chmod +x /usr/local/bin/docker   (Podman's docker shim)"
+      elif [ "$system" = darwin ]; then
         say "brew install --cask docker"
       elif command -v dnf >/dev/null; then
         say "sudo dnf install moby-engine && sudo systemctl enable --now docker && sudo usermod -aG docker \$USER   (then log in again)"
@@ -398,9 +400,12 @@ image_id() { docker image inspect --format '{{.Id}}' "$IMAGE"; }
 # The image's id is in the pods' annotations, so that a new image under the same tag still rolls them. The operator
 # then rolls the systems' pods. Values that the user has set are kept, except for those that are given here.
 install_chart() {
-  local id
+  local id version apply=
   id=$(image_id)
-  helm upgrade --install "$RELEASE" charts/faultlab --kube-context "$CONTEXT" \
+  version=$(version_number "$(helm version --short)")
+  # Helm 4 would apply on the server, where a field that was changed by hand is a conflict.
+  [ "${version:-0}" -lt 4000000 ] || apply=--server-side=false
+  helm upgrade --install "$RELEASE" charts/faultlab --kube-context "$CONTEXT" $apply \
     --namespace "$RELEASE_NAMESPACE" --create-namespace --reset-then-reuse-values --values charts/kind-values.yaml \
     --set-string "pages.url=$(host_url 30080),pages.locustURL=$(host_url 30089)" \
     --set-string "operator.podAnnotations.faultlab\.dev/image-id=$id" \
@@ -427,7 +432,7 @@ explain_failed_install() {
   fail "  what its pods say:  make kind-logs"
 }
 
-# page_link URL: with the token by which the page can act, where the operator says it.
+# page_link URL: with the token, where the operator says it.
 # After a start of the nodes, the operator's pod may count as ready before it runs again.
 page_link() {
   local link
@@ -440,12 +445,15 @@ what_next() {
   local pages locust kubectl=kubectl
   [ "$(kubectl config current-context 2>/dev/null)" = "$CONTEXT" ] || kubectl="kubectl --context $CONTEXT"
   pages=$(host_url 30080) locust=$(host_url 30089)
-  [ -z "$pages" ] || pages=$(page_link "$pages")
+  # The token opens the whole lab, so it must not end up in a file or a job's output.
+  if [ -n "$pages" ] && [ -t 1 ] && [ -z "${CI:-}" ]; then pages=$(page_link "$pages"); fi
   cat <<END
 
 The lab is in the cluster $CLUSTER (context $CONTEXT, namespace $SYSTEMS_NAMESPACE). Open these in a browser:
   The lab's page:     ${pages:-not mapped to this machine}
   Locust's dashboard: ${locust:-not mapped to this machine}
+Stored runs, your own systems and changes need the link with the token, which authorizes both. To print it:
+  $kubectl -n $RELEASE_NAMESPACE exec deployment/faultlab-operator -- faultlab-operator --page
 
 Deploy a Raft store under load. Once it is ready, cut off its leader, and watch the failover on both pages:
   $kubectl apply -f examples/raft.yaml

@@ -1,5 +1,6 @@
 """charts/kind.sh among stand-ins for docker, kind, kubectl and helm that write down how they are called."""
 
+import contextlib
 import os
 import re
 import shutil
@@ -92,6 +93,7 @@ case "$call" in
     node=${!#}; node=${node#*/nodes/}
     [ ! -e "$STATE/node-${node%%/*}" ] && ! is_slow ;;
   "kubectl "*) [ -z "$API_DEAD" ] || { echo "connection refused" >&2; exit 1; } ;;
+  "helm version"*) echo "${HELM_IS:-v3.19.0+g5a0d4fe}" ;;
   "helm upgrade"*) [ -z "$HELM_SAYS" ] || { echo "$HELM_SAYS"; exit 1; } ;;
 esac
 """
@@ -114,7 +116,7 @@ class Bench:
             (self.bin / name).write_text(STAND_IN)
             (self.bin / name).chmod(0o755)
 
-    def start(self, command: str, **environment: str) -> subprocess.Popen[str]:
+    def start(self, command: str, stdout: int = subprocess.PIPE, **environment: str) -> subprocess.Popen[str]:
         # Ports of its own, so that what runs on this machine does not matter.
         ports = {"FAULTLAB_PAGES_PORT": str(free_port()), "FAULTLAB_LOCUST_PORT": str(free_port())}
         env = {
@@ -129,7 +131,7 @@ class Bench:
             cwd=self.folder,
             env=env,
             text=True,
-            stdout=subprocess.PIPE,
+            stdout=stdout,
             stderr=subprocess.STDOUT,
             start_new_session=True,
         )
@@ -138,6 +140,16 @@ class Bench:
         process = self.start(command, **environment)
         output, _ = process.communicate(timeout=60)
         return process.returncode, output
+
+    def run_in_terminal(self, command: str, **environment: str) -> tuple[int, str]:
+        reader, terminal = os.openpty()
+        process = self.start(command, terminal, **environment)
+        os.close(terminal)
+        output = b""
+        with open(reader, "rb", buffering=0) as screen, contextlib.suppress(OSError):  # Linux ends with EIO.
+            while chunk := screen.read(4096):
+                output += chunk
+        return process.wait(60), output.decode()
 
     def calls(self, start: str = "") -> list[str]:
         file = self.state / "calls"
@@ -230,10 +242,28 @@ def test_up_makes_builds_loads_installs_in_this_order(bench: Bench) -> None:
     assert "ready after" in output
 
 
-def test_up_gives_the_link_with_the_token(bench: Bench) -> None:
-    code, output = bench.run("up", LINK="http://localhost:8080/#token=abc")
+@pytest.mark.parametrize(("is_terminal", "ci"), [(True, ""), (True, "true"), (False, "")])
+def test_up_prints_the_token_only_to_a_terminal(bench: Bench, is_terminal: bool, ci: str) -> None:
+    run = bench.run_in_terminal if is_terminal else bench.run
+    code, output = run("up", LINK="http://localhost:8080/#token=abc", CI=ci)
     assert code == 0, output
-    assert " http://localhost:8080/#token=abc\n" in output
+    assert_mentions(output, "http://localhost:8080", "faultlab-operator --page")
+    log = (bench.folder / "results/kind/faultlab.log").read_text()
+    assert ("token=abc" in output + log) == (is_terminal and not ci)
+
+
+@pytest.mark.parametrize(("version", "has_flag"), [("v3.19.0+g5a0d4fe", False), ("v4.2.4+g1", True)])
+def test_helm_4_overwrites_changes_by_hand_as_helm_3_does(bench: Bench, version: str, has_flag: bool) -> None:
+    bench.has_cluster()
+    assert bench.run("up", HELM_IS=version)[0] == 0
+    assert ("--server-side=false" in bench.calls("helm upgrade")[0]) == has_flag
+
+
+def test_a_user_of_podman_is_told_to_add_its_shim(bench: Bench) -> None:
+    (bench.bin / "docker").rename(bench.bin / "podman")
+    code, output = bench.run("up")
+    assert code == 1
+    assert_mentions(output, "missing: docker", """printf '#!/bin/sh\\nexec podman "$@"\\n'""")
 
 
 def test_up_on_a_cluster_that_is_there_upgrades_it(bench: Bench) -> None:
@@ -355,7 +385,7 @@ def test_up_waits_for_kubelets_and_an_operator_that_answer_late(bench: Bench) ->
     bench.has_cluster()
     bench.has_nodes({"control-plane": "exited"})
     bench.skip_sleeps()
-    code, output = bench.run("up", REFUSALS="2", LINK="http://localhost:8080/#token=abc")
+    code, output = bench.run_in_terminal("up", REFUSALS="2", LINK="http://localhost:8080/#token=abc")
     assert code == 0, output
     before_load = bench.calls()[: bench.calls().index(bench.calls("kind load")[0])]
     assert sum(call.endswith("/faultlab-worker2/proxy/healthz") for call in before_load) == 3
