@@ -60,6 +60,13 @@ async def visit(page: Browser, address: str, ready: str, width: int, height: int
     await page.until(f"!!document.querySelector({json.dumps(ready)})", TIMEOUT_S)
 
 
+async def log_in(page: Browser, link: str) -> str:
+    """Opens the link with the token, and returns the page's address."""
+    await page.open("about:blank")
+    await visit(page, link, "h1", 1200)
+    return link.partition("#")[0]
+
+
 async def take_screenshot(page: Browser, selector: str = "") -> Image.Image:
     """Takes a screenshot of the element that matches `selector`, or of the window if it is empty."""
     await page.run("new Promise(drawn => requestAnimationFrame(() => requestAnimationFrame(drawn)))")
@@ -90,7 +97,6 @@ async def show_the_demo(page: Browser, work: Path, address: str) -> None:
     await visit(page, (work / "demo" / "report.html").as_uri(), ".member", 1100, 1000)
     (await take_screenshot(page)).save(IMAGES / "report.png", optimize=True)
 
-    await visit(page, address, "body", 1200)
     runs = await page.run("fetch('v1/runs').then(answer => answer.json())")
     (uid,) = (run["uid"] for run in runs["runs"] if run["name"] == DEMO)
     await visit(page, f"{address}?run={uid}", ".member", 1200, 900)
@@ -113,7 +119,7 @@ async def show_the_demo(page: Browser, work: Path, address: str) -> None:
 
 async def take_all(work: Path, address: str) -> None:
     async with browser(work / "chromium") as page:
-        await show_the_demo(page, work, address)
+        await show_the_demo(page, work, await log_in(page, address))
         await visit(page, (work / "shards" / "report.html").as_uri(), ".heat-told", 1100)
         (await take_screenshot(page, ".card:has(.heat-told)")).save(IMAGES / "sharding.png", optimize=True)
         (diagram,) = (work / "simulation").rglob("diagram.html")
@@ -206,10 +212,10 @@ async def take_examples(work: Path, names: Iterable[str]) -> None:
     for name in names:
         picture, show = EXAMPLES[name]
         try:
-            address = json.loads(faultlab(work, "up", "-o", "json"))["page"].partition("#")[0]
+            address = json.loads(faultlab(work, "up", "-o", "json"))["page"]
             apply(work, f"examples/{name}.yaml")
             async with browser(work / f"chromium-for-{name}") as page:
-                await show(page, work, address)
+                await show(page, work, await log_in(page, address))
                 (await take_screenshot(page)).save(IMAGES / picture, optimize=True)
         finally:
             faultlab(work, "down", "--purge")
@@ -232,7 +238,7 @@ def main() -> None:
         broken = ("--break-rule", "electStale", "--first-seed", "16", "--jobs", "1", "--out", "simulation")
         faultlab(work, "sim", "raft", *broken, exits=1)
         try:
-            address = json.loads(faultlab(work, "up", "-o", "json"))["page"].partition("#")[0]
+            address = json.loads(faultlab(work, "up", "-o", "json"))["page"]
             faultlab(work, "run", DEMO, "--out", "demo")
             faultlab(work, "run", "sequential-ids", "--out", "shards")
             asyncio.run(take_all(work, address))

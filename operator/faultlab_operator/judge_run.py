@@ -25,8 +25,7 @@ from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay, read_history_for_replay
-from faultlab_operator.report.page import render_reports
-from faultlab_operator.runs.diagnostics import PUBLIC_REPORT_FILE, has_private_files
+from faultlab_operator.report.page import render_report
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.lead import write_lead
 from faultlab_operator.runs.limits import check_timeout_s, is_long
@@ -69,11 +68,8 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     verdict = judge(run, run_faultlab_checker, deadline)
     changes = build_replay(directory, verdict).changes
     findings = diagnose(directory, run, verdict)
-    reports = render_reports(run, verdict, changes, findings)
-    replace_file(directory / REPORT_FILE, next(reports).encode())
+    replace_file(directory / REPORT_FILE, render_report(run, verdict, changes, findings).encode())
     write_lead(directory, findings.lead)
-    if has_private_files(directory):
-        replace_file(directory / PUBLIC_REPORT_FILE, next(reports).encode())
     if (manifest := build_reproduction(run, verdict)) is not None:
         replace_file(directory / REPLAY_FILE, manifest.encode())
     replace_file(directory / VERDICT_FILE, msgspec.json.format(msgspec.json.encode(verdict), indent=2))

@@ -74,7 +74,7 @@ def _create_parser(kind_names: Sequence[str]) -> argparse.ArgumentParser:
     parser.add_argument(
         "--page",
         action="store_true",
-        help="print the link to the lab's page, including the token that enables its actions, and exit",
+        help="print the link to the lab's page, including the token, and exit",
     )
     return parser
 
@@ -105,7 +105,7 @@ def _log_to_stderr(debug: bool) -> None:
 
 
 def _print_page_link(settings: Settings) -> None:
-    """Prints the URL of the web UI, including the token that enables its actions."""
+    """Prints the URL of the web UI, including the token."""
     # Not at the top, because the operator imports kopf faster in `create_operator`.
     from faultlab_operator.http.web_ui.link import build_page_link
     from faultlab_operator.kube.connection import find_connection

@@ -16,6 +16,7 @@ from typing import Any, Final
 import aiohttp
 import kopf
 
+from faultlab.contract.web_ui import TOKEN_SECRET
 from faultlab_operator import watch
 from faultlab_operator.core import Cache, Key, Reconciler, Settings, SystemClock, WorkQueue
 from faultlab_operator.core.heap import keep_trimmed
@@ -29,6 +30,7 @@ from faultlab_operator.kube.agent_key import AgentKey
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import KubeConnection, find_connection
 from faultlab_operator.kube.lease import LeaderLock
+from faultlab_operator.kube.shared_key import establish_key
 from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
 from faultlab_operator.runs.store import RunStore
@@ -71,6 +73,7 @@ class Operator:
         self._watches: asyncio.Task[None] | None = None
         self._store = RunStore(settings.data_dir)
         self._cache_filled = False
+        self._token = ""
 
     async def run(self) -> None:
         """Starts the HTTP server, waits for the leader lock, and reconciles until SIGTERM or SIGINT.
@@ -103,6 +106,7 @@ class Operator:
                 http=http,
                 wake=self._queue.wake,
                 key=lambda: agent_key.value,
+                token=lambda: self._token,
             )
             agents = Agents(
                 self._cache, http, self._settings.namespace, agent_key, may_act=lambda: lock.is_held
@@ -112,7 +116,6 @@ class Operator:
                 services,
                 self._store,
                 lambda: self._explain_not_ready(lock),
-                services.key,
                 self._queue,
                 agents,
             )
@@ -152,12 +155,17 @@ class Operator:
         await lock.acquire()
         renewal = asyncio.create_task(lock.keep_renewed(), name="leader lock")
         try:
+            await self._retry_at_start(lambda: self._establish_token(services.kube))
             await self._retry_at_start(lambda: self._relist(services.kube))
             self._cache_filled = True
             await self._serve(connection, services, agents, renewal)
         finally:
             await _cancel_and_wait([renewal])
             await lock.release()
+
+    async def _establish_token(self, kube: KubeClient) -> None:
+        """Reads or creates the pages' token. It is short, so that their link fits into a terminal's line."""
+        self._token = await establish_key(kube, self._settings.namespace, TOKEN_SECRET, size=16)
 
     async def _serve(
         self, connection: KubeConnection, services: Services, agents: Agents, renewal: asyncio.Task[None]

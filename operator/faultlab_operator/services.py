@@ -34,6 +34,8 @@ class Services:
     """`wake(key, after_s)`: schedules a reconcile."""
     key: Callable[[], str] = str
     """Returns the key that operator and agents share; empty until it is known."""
+    token: Callable[[], str] = str
+    """Returns the token that opens the lab's pages; empty until it is known."""
     traffic_rankings: dict[Key, Callable[[], list[str]]] = field(default_factory=dict)
     """Functions that list a system's busy members, busiest first, for the systems whose traffic is measured.
     """

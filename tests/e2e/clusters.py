@@ -4,8 +4,11 @@ from pathlib import Path
 from typing import Any
 
 from faultlab.checker import check
+from faultlab.contract.web_ui import TOKEN_HEADER
 from faultlab.history import Event, read_events
 from faultlab_cli.cluster.kube import build_pod_proxy_path
+from faultlab_cli.cluster.operator_pod import CLI_HEADERS, SELECTOR, OperatorPod
+from faultlab_cli.lab_manifests import SYSTEM_NAMESPACE
 
 from tests.e2e.lab import Lab
 from tests.support.polling import wait_until
@@ -141,10 +144,19 @@ def more_load(lab: Lab, namespace: str, operations: int) -> None:
 
 def history(lab: Lab, namespace: str, file: Path) -> list[Event]:
     """Ends the load, with the final reads, and fetches what its clients saw."""
-    lab.kube().request("POST", _load(namespace, "/faultlab/finish"))
+    operator = OperatorPod(lab.kube())
+    operator.await_ready(print)
+    headers = CLI_HEADERS | {TOKEN_HEADER: operator.read_token()}
+    pods = lab.kube().list_objects(
+        f"/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods", params={"labelSelector": SELECTOR}
+    )
+    (pod,) = (pod["metadata"]["name"] for pod in pods if "deletionTimestamp" not in pod["metadata"])
+    # A load answers only the operator, so these requests go through its proxy.
+    routes = build_pod_proxy_path(SYSTEM_NAMESPACE, pod, LOAD_PORT, f"/{namespace}/{NAME}-load/faultlab")
+    lab.kube().request("POST", f"{routes}/finish", headers=headers)
     wait_until(lambda: load_status(lab, namespace)["phase"] == "finished", "the load is done", 60)
     with (
-        lab.kube().stream(_load(namespace, "/faultlab/history"), timeout=60) as answer,
+        lab.kube().stream(f"{routes}/history", headers=headers, timeout=60) as answer,
         file.open("wb") as out,
     ):
         for chunk in answer.iter_bytes():

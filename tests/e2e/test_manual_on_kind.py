@@ -136,7 +136,7 @@ def test_the_page_and_a_new_key(reader: Reader) -> None:
         with urllib.request.urlopen(f"http://127.0.0.1:{page}/", timeout=30) as answer:
             assert b"Faultlab" in answer.read()
     old = token_of(reader)
-    reader.type("kubectl -n faultlab-system delete secret faultlab-agent")
+    reader.type("kubectl -n faultlab-system delete secret faultlab-agent faultlab-token")
     reader.type("kubectl -n faultlab-system delete pods -l app.kubernetes.io/part-of=faultlab")
     for workload in ("deployment/faultlab-operator", "daemonset/faultlab-agent"):
         reader.shell(f"kubectl -n faultlab-system rollout status {workload} --timeout 180s")

@@ -9,7 +9,6 @@ import pytest
 import yaml
 
 from faultlab.masking import PLACEHOLDER
-from faultlab_cli.cluster.kube import ApiError
 from faultlab_cli.cluster.operator_pod import OperatorPod
 
 from tests.e2e.lab import Lab
@@ -167,10 +166,6 @@ def collect_lab_outputs(lab: Lab, namespace: str) -> dict[str, bytes | str]:
         *(f"{run}/artifacts/{name}" for name in scenario["status"]["artifacts"]),
     ):
         outputs[route] = operator.get(route, MAX_WAIT_S).content
-    for name in ("logs.json", "responses.json"):
-        with pytest.raises(ApiError) as refusal:
-            operator.get(f"{run}/artifacts/{name}", MAX_WAIT_S)
-        assert refusal.value.http_status == 403
     return outputs
 
 

@@ -1,5 +1,6 @@
 /** Runs in Locust's own page behind the operator: links to the list of loads and, once this load has ended, opens the next one. */
 
+import { fetchRefusal } from "./model/session.ts";
 import { el } from "./ui/dom.ts";
 
 /** `LoadPage` of operator/faultlab_operator/http/load_list.py. */
@@ -31,6 +32,9 @@ export async function followLoads(notice: HTMLElement): Promise<void> {
       own = loads.find(({ path }) => new URL(path, ROOT).pathname === location.pathname);
       earlier = new Set(loads.filter(isOpen).map(({ uid }) => uid));
       notice.replaceChildren(status, report, el("a", { href: `${ROOT}?all`, style: "color: inherit" }, "All loads and reports"));
+      const refusal = await fetchRefusal(new URL("login", ROOT));
+      // Locust's buttons cannot show a refusal.
+      if (refusal) notice.prepend(el("style", {}, "header .MuiButton-contained { display: none }"), el("span", { role: "note" }, `Stop and Edit are locked. ${refusal}`));
     }
     if (own && loads) {
       const current = loads.find(({ uid }) => uid === own?.uid);

@@ -1,7 +1,7 @@
 /** The lab's page. It follows the live stream, replays a past run with `?run=UID`, or shows the course with `?learn`. */
 
 import "./style.css";
-import "../../operator/faultlab_operator/http/assets/tickets.js";
+import "../../operator/faultlab_operator/http/assets/login.js";
 import { drawComparison } from "./views/compare.ts";
 import { TICK_MS } from "./model/contract.ts";
 import type { Change } from "./model/contract.ts";
@@ -11,6 +11,7 @@ import { setWorld } from "./ui/world.ts";
 import { findCurrentRun } from "./model/state.ts";
 import { MAX_HISTORY_S, measureClockOffsetMs, followStream, fetchProofs, fetchReplay } from "./model/feed.ts";
 import { Scope } from "./model/namespaces.ts";
+import { fetchRefusal } from "./model/session.ts";
 import { Panel } from "./ui/panel.ts";
 import { showPastRuns } from "./views/past-runs.ts";
 import { ProofsCard } from "./views/proofs.ts";
@@ -19,6 +20,8 @@ import type { Selection } from "./topology/topology.ts";
 import { MAX_ANIMATED_AGE_MS, View } from "./views/view.ts";
 import { drawWaysIn } from "./views/ways-in.ts";
 import { formatTime } from "./model/format.ts";
+
+declare const loggedIn: Promise<boolean>;
 
 /** How long to wait for the older history to arrive. */
 const HISTORY_TIMEOUT_MS = 5000;
@@ -45,6 +48,7 @@ class Page {
   readonly #proofs: ProofsCard;
   readonly #empty = el("section", { class: "card empty", hidden: true });
   readonly #status = el("p", { class: "stream", role: "status" });
+  readonly #locked = el("p", { class: "locked", hidden: true });
   #connected = false;
   #stopFollowing: (() => void) | undefined;
   #hasFullHistory = false;
@@ -82,7 +86,7 @@ class Page {
           el("a", { href: "learn/index.html#sandbox=raft&pre_vote=false&check_quorum=false" }, "Sandbox"),
           el("button", { type: "button", click: () => void showPastRuns(this.#panel, this.#scope.only) }, "Past runs"),
           el("a", { href: "manual/", target: "_blank" }, "Manual"))),
-      this.#systemLinks,
+      this.#locked, this.#systemLinks,
       el("main", {}, el("div", { class: "stage" }, view.systems, this.#empty), timeline.root, this.#proofs.root,
         el("div", { class: "side" }, this.#panel.root, view.story.root)),
     );
@@ -116,10 +120,18 @@ class Page {
       // `faultlab run` stops the world that it started as soon as the run has its verdict.
       const hasStopped = !isConnected && latest.world === "embedded" && !!findCurrentRun(latest)?.verdict;
       document.body.classList.toggle("stopped", hasStopped);
+      if (isConnected) void this.#showRefusal();
       if (isConnected) return this.#showPlaybackStatus();
       setText(this.#status, hasStopped ? "The run is over and the lab has stopped. The terminal says where the report is." : "Not connected. Trying again");
       setAttribute(this.#status, "class", hasStopped ? "stream" : "stream off");
     }, backS);
+  }
+
+  /** Says what is hidden without the token. A lab that has restarted may have a new one. */
+  async #showRefusal(): Promise<void> {
+    const refusal = (this.#actions.refusal = await fetchRefusal());
+    this.#locked.hidden = !refusal;
+    setText(this.#locked, `Your own systems, past runs and actions are locked. ${refusal}`);
   }
 
   #showPlaybackStatus(): void {
@@ -174,6 +186,8 @@ class Page {
 
 const query = new URLSearchParams(location.search);
 const [run, other] = [query.get("run"), query.get("with")];
-if (query.has("learn")) void import("./learn/lab.ts").then(({ showCourse }) => showCourse());
-else if (run && other) void showComparison([run, other]);
-else void new Page(run).start();
+void loggedIn.then(() => {
+  if (query.has("learn")) void import("./learn/lab.ts").then(({ showCourse }) => showCourse());
+  else if (run && other) void showComparison([run, other]);
+  else void new Page(run).start();
+});

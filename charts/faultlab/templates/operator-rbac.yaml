@@ -82,7 +82,7 @@ subjects:
     namespace: {{ $.Release.Namespace }}
 {{- end }}
 ---
-# In its own namespace: the lock that makes it the only one, and the agents' key.
+# In its own namespace: the lock that makes it the only one, the agents' key and the pages' token.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -103,7 +103,7 @@ rules:
     verbs: [create]
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [faultlab-agent]
+    resourceNames: [faultlab-agent, faultlab-token]
     verbs: [get]
   {{- if .Values.operator.watchNamespaces }}
   # Where its agents are; its own kinds too, because one list of namespaces is watched for all kinds.

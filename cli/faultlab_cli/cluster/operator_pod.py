@@ -4,7 +4,6 @@ Its pod is found by label and must be Running, Ready and not terminating. It may
 rollout, an eviction, a kill): after every failure it is looked up again.
 """
 
-import base64
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -14,7 +13,7 @@ from typing import TypeVar
 
 import httpx
 
-from faultlab.contract.web_ui import TOKEN_HEADER, derive_page_token
+from faultlab.contract.web_ui import TOKEN_HEADER, TOKEN_SECRET
 from faultlab_cli.cluster.kube import ApiError, Document, Kube, Unreachable
 from faultlab_cli.cluster.operator_route import CLI_HEADERS as CLI_HEADERS
 from faultlab_cli.cluster.operator_route import PORT as PORT
@@ -23,10 +22,10 @@ from faultlab_cli.cluster.refusals import INSTALL_ADVICE
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
 from faultlab_operator.common.readiness import is_pod_ready
+from faultlab_operator.kube.shared_key import extract_key_text
 
 T = TypeVar("T")
 NAME = "faultlab-operator"
-KEY_SECRET = "faultlab-agent"
 SELECTOR = f"app.kubernetes.io/name={NAME}"
 REQUEST_TIMEOUT_S = 5.0
 RETRY_INTERVAL_S = 0.25
@@ -107,13 +106,14 @@ class _PartialDownload:
 
 
 class OperatorPod:
-    """A client for the operator of one lab."""
+    """A client for the operator of one lab. It sends the lab's token, which the user must be able to read."""
 
     def __init__(self, kube: Kube, lab_namespace: str = DEFAULT_LAB_NAMESPACE) -> None:
         self._kube = kube
         self.lab_namespace = lab_namespace
         self._pod: str | None = None
         self._route: OperatorRoute | None = None
+        self._headers = CLI_HEADERS
 
     @property
     def options(self) -> str:
@@ -131,9 +131,7 @@ class OperatorPod:
         if self._kube.has_ended():
             raise CliError(f"{self._kube.origin} has ended")
 
-    def get(
-        self, path: str, timeout_s: float = REQUEST_TIMEOUT_S, headers: dict[str, str] | None = None
-    ) -> httpx.Response:
+    def get(self, path: str, timeout_s: float = REQUEST_TIMEOUT_S) -> httpx.Response:
         """Sends a GET request to the operator's port.
 
         Raises OperatorUnavailable if no operator responds. Raises ApiError if the operator itself refuses the
@@ -142,7 +140,7 @@ class OperatorPod:
         route = self._find_route()
         with self._translate_errors(route):
             response = route.client.request(
-                "GET", route.build_path(path), headers={**CLI_HEADERS, **(headers or {})}, timeout=timeout_s
+                "GET", route.build_path(path), headers=self._headers, timeout=timeout_s
             )
             route.problem = ""
             return response
@@ -159,7 +157,7 @@ class OperatorPod:
         with (
             self._translate_errors(route),
             route.client.stream(
-                route.build_path(path), headers={**CLI_HEADERS, **headers}, timeout=timeout
+                route.build_path(path), headers=self._headers | headers, timeout=timeout
             ) as response,
         ):
             route.problem = ""
@@ -169,14 +167,14 @@ class OperatorPod:
         """Waits until an operator pod is ready, and reports progress to `notify`.
 
         Returns the namespaces that the operator serves; an empty tuple means all. Raises CliError on a
-        timeout or a permanent failure.
+        timeout, a permanent failure, or if the user may not read the token.
         """
         started_at = time.monotonic()
         reported = ""
         while True:
             observation = self._observe()
             if observation.ready_pod:
-                self._pod = observation.ready_pod
+                self._adopt(observation.ready_pod)
                 return observation.namespaces
             waited_s = time.monotonic() - started_at
             if observation.is_permanent or waited_s > READY_TIMEOUT_S:
@@ -186,27 +184,28 @@ class OperatorPod:
                 notify(f"Waiting: {reported}")
             time.sleep(RETRY_INTERVAL_S if waited_s > ANNOUNCE_WAIT_AFTER_S else INITIAL_RETRY_INTERVAL_S)
 
-    def read_token(self) -> str | None:
-        """Returns the page's token, or None if the user may not read the Secret that it derives from."""
+    def read_token(self) -> str:
+        """Returns the lab's token, or "" if there is none yet. Raises CliError if it is unreadable."""
+        path = f"/api/v1/namespaces/{self.lab_namespace}/secrets/{TOKEN_SECRET}"
         try:
-            secret = self._kube.get(f"/api/v1/namespaces/{self.lab_namespace}/secrets/{KEY_SECRET}")
-            return derive_page_token(base64.b64decode(secret["data"]["key"]).decode("ascii").strip())
-        except (CliError, KeyError, ValueError):
-            return None
+            return extract_key_text(self._kube.find(path) or {}) or ""
+        except ApiError as error:
+            if error.http_status != httpx.codes.FORBIDDEN:
+                raise
+            raise CliError(f"cannot read the lab's token from the Secret {TOKEN_SECRET}: {error}") from error
 
-    def fetch(self, path: str, target: Path, token: str | None = None) -> None:
+    def fetch(self, path: str, target: Path) -> None:
         """Downloads a file to `target`, which appears either complete or not at all.
 
         A download that breaks off is resumed. Raises CliError after FETCH_SILENCE_S without progress.
         """
         download = _PartialDownload(target)
-        headers = {TOKEN_HEADER: token} if token else {}
         last_contact = time.monotonic()
         while True:
             size_before = download.get_size()
             try:
                 with self.stream(
-                    path, headers=headers | download.build_resume_headers(), timeout=FETCH_TIMEOUT
+                    path, headers=download.build_resume_headers(), timeout=FETCH_TIMEOUT
                 ) as response:
                     download.write_response(response)
                 download.file.rename(target)
@@ -232,11 +231,17 @@ class OperatorPod:
             observation = self._observe()
             if observation.ready_pod is None:
                 raise OperatorUnavailable(observation.state)
-            self._pod = observation.ready_pod
+            self._adopt(observation.ready_pod)
+        assert self._pod is not None
         if self._route is None or self._route.pod != self._pod or self._route.problem:
             self.close()
             self._route = OperatorRoute(self._kube, self.lab_namespace, self._pod)
         return self._route
+
+    def _adopt(self, pod: str) -> None:
+        """Directs further requests to this pod. A new operator may have created a new token."""
+        self._headers = CLI_HEADERS | {TOKEN_HEADER: self.read_token()}
+        self._pod = pod
 
     @contextmanager
     def _translate_errors(self, route: OperatorRoute) -> Iterator[None]:

@@ -1,9 +1,10 @@
-"""Builds the link to the lab's web UI, with the token that authorizes actions there."""
+"""Builds the link to the lab's web UI, with the token that authorizes the browser."""
 
 import contextlib
 import os
 from collections.abc import Callable
 from pathlib import Path
+from urllib.parse import quote
 
 import msgspec
 
@@ -38,12 +39,12 @@ def get_page_url(operator: OperatorPod) -> str | None:
 def format_page_url(page: str, *, is_terminal: bool) -> str:
     """Returns the URL as it may be printed: with its token only on a terminal, and never in CI.
 
-    The token opens the pods' logs, so it must not end up in a file or a job's output.
+    The token opens the whole lab, so it must not end up in a file or a job's output.
     """
     return page if is_terminal and not os.environ.get("CI") else page.partition("#")[0]
 
 
 def _add_token(operator: OperatorPod, page: str) -> str:
-    """Appends the token to the URL. Returns the URL unchanged if the user may not read the key."""
+    """Appends the token to the URL. Returns the URL unchanged if the operator has not created it yet."""
     token = operator.read_token()
-    return f"{page}#token={token}" if token else page
+    return f"{page}#token={quote(token)}" if token else page

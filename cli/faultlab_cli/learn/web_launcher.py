@@ -2,14 +2,10 @@
 
 import asyncio
 import contextlib
-import html
 import os
 import secrets
 import signal
 import socket
-import tempfile
-from collections.abc import Iterator
-from pathlib import Path
 from typing import Final
 
 import typer
@@ -35,14 +31,14 @@ def serve(fragment: str, port: int, *, open_browser: bool) -> None:
         # Clean up as after Ctrl-C when the terminal is closed.
         signal.signal(signal.SIGHUP, signal.default_int_handler)
     token = secrets.token_urlsafe(24)
-    with listen(port) as listener, contextlib.ExitStack() as stack:
+    with listen(port) as listener:
         link = f"http://{LOOPBACK}:{listener.getsockname()[1]}/learn/index.html?token={token}{fragment}"
         typer.echo(link)
         opens = open_browser and browser.can_open_browser()
         advice = "If no page opens, open this link in a browser." if opens else "Open this link in a browser."
         typer.echo(f"{advice} Its token is for you alone. Ctrl-C stops the server.", err=True)
         if opens:
-            browser.open_address(stack.enter_context(_write_redirect(link)).as_uri())
+            browser.open_lab_page(link)
         asyncio.run(run_application(build_application(token), listener))
 
 
@@ -56,23 +52,6 @@ def listen(port: int, *, serves_course: bool = True) -> socket.socket:
     except OSError as error:
         reason = os.strerror(error.errno or 0)
         raise CliError(f"cannot listen on port {port}: {reason}; choose another by --port") from None
-
-
-@contextlib.contextmanager
-def _write_redirect(link: str) -> Iterator[Path]:
-    """Yields a page that only this user can read, and that leads to the link.
-
-    The browser gets this file instead of the link, because all users of a machine can read its arguments.
-    """
-    # A browser from a snap, as on Ubuntu, can read neither /tmp nor the home's hidden folders.
-    parent = Path.home() if os.path.isdir(Path.home() / "snap") else None
-    with tempfile.TemporaryDirectory(prefix="faultlab-", dir=parent) as folder:
-        page = Path(folder) / "open.html"
-        page.write_text(
-            f'<!doctype html><meta http-equiv="refresh" content="0; url={html.escape(link)}">\n',
-            encoding="utf-8",
-        )
-        yield page
 
 
 async def run_application(app: web.Application, listener: socket.socket) -> None:

@@ -1,15 +1,13 @@
 """Downloads a run's files and reads its verdict."""
 
 from collections.abc import Iterable
-from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
-from faultlab.contract.run_files import PUBLIC_REPORT_FILE, TOKEN_ONLY_FILES
-from faultlab_cli.cluster.kube import ApiError
+from faultlab.contract.run_files import LEAD_FILE, LOGS_FILE, RESPONSES_FILE
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
 
@@ -25,22 +23,14 @@ def choose_default_folder(name: str, when: datetime) -> Path:
 
 
 def fetch(operator: OperatorPod, base: str, names: Iterable[str], folder: Path) -> None:
-    """Downloads the files under the operator's path `base` into the folder, which it creates if needed.
-
-    A user who may read the page's token also gets logs and response bodies, and the report that quotes them.
-    """
-    token = operator.read_token()
+    """Downloads the files under the operator's path `base` into the folder, which it creates if needed."""
     try:
         folder.mkdir(parents=True, exist_ok=True)
         # Remove these files of an earlier run in the same folder, or they would be taken for this run's.
-        for name in (*TOKEN_ONLY_FILES, PUBLIC_REPORT_FILE):
+        for name in (LOGS_FILE, RESPONSES_FILE, LEAD_FILE):
             (folder / name).unlink(missing_ok=True)
         for name in names:
-            operator.fetch(f"{base}/artifacts/{name}", folder / name, token)
-        if token:
-            for name in TOKEN_ONLY_FILES:
-                with suppress(ApiError):  # The run has no such file, or the key has just been rotated.
-                    operator.fetch(f"{base}/artifacts/{name}", folder / name, token)
+            operator.fetch(f"{base}/artifacts/{name}", folder / name)
     except OSError as error:
         raise CliError(f"{folder}: {error.strerror or error}; choose another folder with --out") from error
 

@@ -100,8 +100,8 @@ class RunningScenario:
         prepare(self._kube, self._operator, self._namespace, self._notify)
         page = get_page_url(self._operator)
         if page is not None:
-            page = format_page_url(page, is_terminal=self._console.is_terminal)
-            self._console.print(f"Watch it live: {page}", soft_wrap=True, markup=False, highlight=False)
+            printed = format_page_url(page, is_terminal=self._console.is_terminal)
+            self._console.print(f"Watch it live: {printed}", soft_wrap=True, markup=False, highlight=False)
             if self._should_open_page():
                 open_lab_page(page)
         existing = self._kube.find(self._path)

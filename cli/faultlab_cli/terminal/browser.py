@@ -1,9 +1,13 @@
 """Opens pages in the user's browser."""
 
+import atexit
+import html
 import os
 import subprocess
 import sys
+import tempfile
 from collections.abc import Mapping
+from pathlib import Path
 
 
 def can_open_browser(environ: Mapping[str, str] = os.environ) -> bool:
@@ -15,14 +19,20 @@ def can_open_browser(environ: Mapping[str, str] = os.environ) -> bool:
     return bool(environ.get("DISPLAY") or environ.get("WAYLAND_DISPLAY"))
 
 
-def open_lab_page(page: str) -> None:
-    """Opens the lab's page in the background, so that the browser's messages do not spoil the command's
-    screen.
+def open_lab_page(link: str) -> None:
+    """Opens a link with a token through a file that only this user can read, and that ends with the process.
 
-    The token that authorizes actions is left out, because all users of a machine can read a browser's
-    arguments.
+    The browser does not get the link itself, because all users of a machine can read its arguments.
     """
-    open_address(page.partition("#")[0])
+    # A browser from a snap, as on Ubuntu, can read neither /tmp nor the home's hidden folders.
+    parent = Path.home() if os.path.isdir(Path.home() / "snap") else None
+    folder = tempfile.TemporaryDirectory(prefix="faultlab-", dir=parent)
+    atexit.register(folder.cleanup)
+    page = Path(folder.name) / "open.html"
+    page.write_text(
+        f'<!doctype html><meta http-equiv="refresh" content="0; url={html.escape(link)}">\n', "utf-8"
+    )
+    open_address(page.as_uri())
 
 
 def open_address(address: str) -> None:

@@ -5,9 +5,6 @@
 - `/v1/namespaces/NS/scenarios/NAME/live?after=N`: a LiveView.
 - `/v1/namespaces/NS/scenarios/NAME/artifacts[/FILE]`: of this scenario's run; once the scenario is
   deleted, of the newest run of its name.
-- `/v1/runs/UID/ticket`, with the token: `{"ticket": ...}`, which `?ticket=` accepts in place of the token.
-
-Logs and response bodies need the token. Without it, a file that quotes them is served in its public variant.
 """
 
 import asyncio
@@ -20,8 +17,6 @@ from aiohttp import web
 from faultlab.contract.run import RunList, RunSummary
 from faultlab_operator.http.guard import DENY_ALL_POLICY
 from faultlab_operator.http.live import LiveViews
-from faultlab_operator.http.tokens import Tokens
-from faultlab_operator.runs.diagnostics import PUBLIC_VARIANTS, TOKEN_ONLY_FILES, has_private_files
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.store import RunStore, StoredRun
 from faultlab_operator.scenario.retention import get_current_summary
@@ -51,19 +46,17 @@ The report gets an origin of its own and can reach nothing. Its own <meta> names
 class ArtifactHandlers:
     """Serves runs, live views and artifacts."""
 
-    def __init__(self, services: Services, store: RunStore, live: LiveViews, tokens: Tokens) -> None:
-        self._tokens = tokens
+    def __init__(self, services: Services, store: RunStore, live: LiveViews) -> None:
         self._services = services
         self._store = store
         self._live = live
 
     def routes(self) -> list[web.RouteDef]:
-        """Returns the routes of runs, tickets, live views and artifacts, by run uid or by scenario name."""
+        """Returns the routes of runs, live views and artifacts, by run uid or by scenario name."""
         scenario = "/v1/namespaces/{namespace}/scenarios/{name}"
         return [
             web.get("/v1/runs", self.list_runs),
             web.get("/v1/runs/{uid}", self.get_run),
-            web.get("/v1/runs/{uid}/ticket", self.issue_ticket),
             web.get("/v1/runs/{uid}/artifacts", self.list_artifacts),
             web.get("/v1/runs/{uid}/artifacts/{file}", self.get_artifact),
             web.get(scenario + "/live", self.get_live_view),
@@ -100,31 +93,19 @@ class ArtifactHandlers:
         return _make_json_response(view)
 
     async def list_artifacts(self, request: web.Request) -> web.Response:
-        """Serves the names of a run's files, including the token-only files if the request may read them."""
+        """Serves the names of a run's files."""
         stored = self._find(request)
         if stored is None and "uid" in request.match_info:
             raise _make_not_found(request)
-        names = [] if stored is None else list(stored.summary.files)
-        if stored is not None and self._tokens.may_read_run(request, stored.summary.uid):
-            names += [name for name in TOKEN_ONLY_FILES if (stored.path / name).is_file()]
-        return web.json_response({"artifacts": names})
-
-    async def issue_ticket(self, request: web.Request) -> web.Response:
-        """Serves an expiring ticket that stands in for the token in links to one run. Requires the token."""
-        self._tokens.require_token(request)
-        stored = self._find(request)
-        if stored is None:
-            raise _make_not_found(request)
-        return web.json_response({"ticket": self._tokens.issue_ticket(stored.summary.uid)})
+        return web.json_response({"artifacts": [] if stored is None else list(stored.summary.files)})
 
     async def get_artifact(self, request: web.Request) -> web.StreamResponse:
         """Serves one file of a run. Only known names are served, so no path can lead elsewhere.
 
-        A private file needs the token or a ticket; without either, its public variant is served if there is
-        one. Raises HTTPNotFound for an unknown name or run, or a missing file.
+        Raises HTTPNotFound for an unknown name or run, or a missing file.
         """
         file = request.match_info["file"]
-        if file not in (*ARTIFACTS, *TOKEN_ONLY_FILES):
+        if file not in ARTIFACTS:
             raise web.HTTPNotFound(
                 text=f"there is no artifact {file[:100]!r}: ask for one of {', '.join(ARTIFACTS)}\n"
             )
@@ -134,15 +115,9 @@ class ArtifactHandlers:
         if not (stored.path / file).is_file():
             raise web.HTTPNotFound(text=f"the run has no {file} (yet)\n")
         suffix = file[file.rindex(".") :]
-        headers = {"Content-Type": f"{_CONTENT_TYPES[suffix]}; charset=utf-8", "Cache-Control": "no-cache"}
+        headers = {"Content-Type": f"{_CONTENT_TYPES[suffix]}; charset=utf-8"}
         if suffix == ".html":
             headers["Content-Security-Policy"] = REPORT_POLICY
-        if file in TOKEN_ONLY_FILES or (file in PUBLIC_VARIANTS and has_private_files(stored.path)):
-            headers["Cache-Control"] = "no-store"
-            if not self._tokens.may_read_run(request, stored.summary.uid):
-                if file in PUBLIC_VARIANTS and (variant := stored.path / PUBLIC_VARIANTS[file]).is_file():
-                    return web.FileResponse(variant, headers=headers)
-                self._tokens.require_token(request)
         return web.FileResponse(stored.path / file, headers=headers)
 
     def _find(self, request: web.Request) -> StoredRun | None:

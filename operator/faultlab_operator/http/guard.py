@@ -1,6 +1,6 @@
-"""Restricts browser requests on ports that have no authentication and may be mapped to localhost.
+"""Restricts browser requests on ports that may be mapped to localhost.
 
-Any web page can make its reader's browser send requests to localhost. So:
+Any web page can make its reader's browser send requests to localhost, with its cookies. So:
 
 - The Host header must name this server as its users do: an IP address, localhost, a cluster's service name,
   or the host of FAULTLAB_PAGES_URL or FAULTLAB_LOCUST_URL. Any other name that resolves to this server (DNS

@@ -3,6 +3,8 @@
 - `/`: redirects to the only load, or else lists loads and reports. `/?all` always lists them.
 - `/loads.json`: a `LoadPage` for each load, with which the page of an ended load finds the next one.
 - `/_runs/UID/locust.html`: a run's Locust report. No namespace can have that name.
+
+Without the token, it lists only the loads of the lab's own systems, and no reports.
 """
 
 import asyncio
@@ -16,6 +18,7 @@ from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import LoadPhase
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.core.cache import Cache, Object
+from faultlab_operator.http.access import OPEN_KINDS, get_refusal
 from faultlab_operator.http.artifacts import REPORT_POLICY
 from faultlab_operator.http.shell import render_html_page
 from faultlab_operator.loads.dashboards import list_dashboards
@@ -62,19 +65,26 @@ class LoadList:
 
     async def index(self, request: web.Request) -> web.Response:
         """Redirects to the only load while it runs, or else serves the list of loads and reports."""
-        loads = self._list_pages()
+        loads = self._list_pages(request)
         is_open = len(loads) == 1 and loads[0].phase not in ("starting", "finished", "failed")
         if is_open and "all" not in request.query:
             return web.Response(status=302, headers={"Location": loads[0].path})
-        stored = await asyncio.to_thread(self._store.list_runs)
+        refusal = get_refusal(request)
+        stored = [] if refusal else await asyncio.to_thread(self._store.list_runs)
         runs = [run.summary for run in reversed(stored) if LOCUST_REPORT in run.summary.files]
         return render_html_page(
-            "loads.html", loads=loads, runs=runs[:MAX_REPORTS], pages_url=self._services.settings.pages_url
+            "loads.html",
+            loads=loads,
+            runs=runs[:MAX_REPORTS],
+            pages_url=self._services.settings.pages_url,
+            refusal=refusal,
         )
 
-    async def list_loads(self, _request: web.Request) -> web.Response:
+    async def list_loads(self, request: web.Request) -> web.Response:
         """Serves the running loads as JSON."""
-        return web.Response(body=msgspec.json.encode(self._list_pages()), content_type="application/json")
+        return web.Response(
+            body=msgspec.json.encode(self._list_pages(request)), content_type="application/json"
+        )
 
     async def get_report(self, request: web.Request) -> web.StreamResponse:
         """Serves the Locust report of a run. Raises HTTPNotFound if there is none."""
@@ -84,11 +94,11 @@ class LoadList:
         headers = {"Content-Type": "text/html; charset=utf-8", "Content-Security-Policy": REPORT_POLICY}
         return web.FileResponse(run.path / LOCUST_REPORT, headers=headers)
 
-    def _list_pages(self) -> list[LoadPage]:
-        """Returns the loads whose pods run, in the order of their names."""
+    def _list_pages(self, request: web.Request) -> list[LoadPage]:
+        """Returns the loads whose pods run and that the request may watch, in the order of their names."""
         pages = []
         for pod, owner, hub_name in iter_load_pods(self._services.cache):
-            if get_address(pod) is None:
+            if get_address(pod) is None or (get_refusal(request) and not is_open_load(owner)):
                 continue
             metadata = owner["metadata"]
             namespace = pod["metadata"]["namespace"]
@@ -117,6 +127,13 @@ def iter_load_pods(cache: Cache) -> Iterator[tuple[Object, Object, str]]:
     for dashboard in list_dashboards(cache):
         if system := cache.get(*dashboard.system):
             yield dashboard.pod, system, dashboard.hub_name
+
+
+def is_open_load(owner: Object) -> bool:
+    """Returns whether anybody may watch the owner's load: the lab's own code, on one of its own systems."""
+    spec = owner["spec"]
+    kind = (spec.get("system") or owner)["kind"]
+    return kind in OPEN_KINDS and not (spec.get("locustfile") or spec.get("client"))
 
 
 def get_address(pod: Mapping[str, Any]) -> str | None:

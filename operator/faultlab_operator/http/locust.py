@@ -3,12 +3,14 @@
 Only pods that the operator knows as a LoadTest's pod or a system's dashboard are reached, at the address in
 their status. `load_list` serves `/`. Locust's page uses relative URLs, so it works under any prefix;
 redirects are made relative for the same reason.
+
+A pod may run a user's code. It gets its own token in place of the lab's, and no cookie.
 """
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Mapping
-from typing import Any, Final
+from collections.abc import AsyncIterator
+from typing import Final
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -17,8 +19,12 @@ from yarl import URL
 
 from faultlab.contract.addresses import format_url_host
 from faultlab.contract.ports import LOCUST_PORT
+from faultlab.contract.web_ui import TOKEN_HEADER
+from faultlab_operator.children.load_token import derive_token
+from faultlab_operator.core.cache import Object
+from faultlab_operator.http.access import OPEN_LOCUST_PATHS, require_token
 from faultlab_operator.http.guard import require_same_origin
-from faultlab_operator.http.load_list import get_address, iter_load_pods
+from faultlab_operator.http.load_list import get_address, is_open_load, iter_load_pods
 from faultlab_operator.services import Services
 
 MAX_BODY_BYTES: Final = 1024 * 1024
@@ -36,13 +42,22 @@ _HOP_BY_HOP: Final = frozenset(
         "trailer", "transfer-encoding", "upgrade",
     }
 )  # fmt: skip
-_NOT_SENT: Final = _HOP_BY_HOP | {"host", "origin", "authorization", "cookie", "content-length", "expect"}
+_NOT_SENT: Final = _HOP_BY_HOP | {
+    "host",
+    "origin",
+    "authorization",
+    "cookie",
+    "content-length",
+    "expect",
+    TOKEN_HEADER.lower(),
+}
 """The request headers that are not forwarded.
 
 Cookies for localhost belong to everything that runs there, so the pod must not get them. The operator has
 checked Origin against its own host; Locust would compare it with the pod's address, and refuse.
 """
-_NOT_RETURNED: Final = _HOP_BY_HOP | {"set-cookie", "set-cookie2"}
+_NOT_RETURNED: Final = _HOP_BY_HOP | {"set-cookie", "set-cookie2", "service-worker-allowed"}
+"""The response headers with which a pod could reach beyond its own path."""
 _NO_FRAMING_POLICY: Final = "frame-ancestors 'none'"
 
 
@@ -75,8 +90,8 @@ class LocustProxy:
 
     async def redirect_to_slash(self, request: web.Request) -> web.Response:
         """Redirects to the path with a trailing slash, which the page's relative links need."""
-        name = self._find_pod(request)["metadata"]["name"]
-        return web.Response(status=302, headers={"Location": f"{name}/"})
+        pod, _ = self._find_pod(request)
+        return web.Response(status=302, headers={"Location": f"{pod['metadata']['name']}/"})
 
     async def forward_front_page(self, request: web.Request) -> web.StreamResponse:
         """Proxies a load's front page. If the load is not there, a browser goes on to the list of loads."""
@@ -90,11 +105,13 @@ class LocustProxy:
         """Proxies the request to the Locust web server of the load's pod, and streams the response back.
 
         Every path but the front page needs a request from the same origin. Raises HTTPNotFound for an unknown
-        pod, and HTTPBadGateway if the pod is not running or does not answer.
+        pod, HTTPForbidden, and HTTPBadGateway if the pod is not running or does not answer.
         """
         assert self._client is not None  # while the application runs
-        pod = self._find_pod(request)
+        pod, owner = self._find_pod(request)
         rest = request.rel_url.raw_path.split("/", 3)[3]
+        if not (is_open_load(owner) and OPEN_LOCUST_PATHS.fullmatch(rest)):
+            require_token(request)
         if rest:
             require_same_origin(request)
         name = pod["metadata"]["name"]
@@ -104,11 +121,12 @@ class LocustProxy:
         query = request.rel_url.raw_query_string
         url = f"http://{format_url_host(address)}:{LOCUST_PORT}/{rest}" + (f"?{query}" if query else "")
         body = await _read_body(request)
+        token = derive_token(self._services.key(), owner["metadata"]["uid"])
         try:
             upstream = await self._client.request(
                 request.method,
                 URL(url, encoded=True),
-                headers=_filter_request_headers(request),
+                headers=[*_filter_request_headers(request), ("Authorization", f"Bearer {token}")],
                 data=body,
                 allow_redirects=False,
             )
@@ -120,15 +138,15 @@ class LocustProxy:
         async with upstream:
             return await _stream_response(request, upstream, rest)
 
-    def _find_pod(self, request: web.Request) -> Mapping[str, Any]:
-        """Returns the load pod that the path names.
+    def _find_pod(self, request: web.Request) -> tuple[Object, Object]:
+        """Returns the load pod that the path names, and its LoadTest or system.
 
         Raises HTTPNotFound otherwise, also for an escaped name.
         """
         namespace, name = request.rel_url.raw_path.split("/", 3)[1:3]
-        for pod, _, _ in iter_load_pods(self._services.cache):
+        for pod, owner, _ in iter_load_pods(self._services.cache):
             if (pod["metadata"]["namespace"], pod["metadata"]["name"]) == (namespace, name):
-                return pod
+                return pod, owner
         raise web.HTTPNotFound(
             text=f"there is no load pod {name[:100]!r} in namespace {namespace[:100]!r} (any more): "
             "a load's pod goes with its LoadTest or system\n"

@@ -1,4 +1,4 @@
-"""Masks the parts of Scenarios' specs that the lab's pages show. The pages are served without a token.
+"""Masks the parts of Scenarios' specs that the lab's pages show.
 
 A title or an endpoint may repeat a secret from anywhere in the manifest. Searching a large manifest takes
 seconds, so each is searched once, in a thread.

@@ -1,6 +1,6 @@
 """The operator's HTTP servers: the lab's pages on one port, the loads' own pages on another.
 
-Pages (`http_port`), read-only but for `POST /v1/lab/deeds` and `POST /v1/course/NAME/live`:
+Pages (`http_port`):
 
 - `/`: the lab's page (`web_ui.files`). `/runs`: current and past runs, for people (`index`).
 - `/manual/`: the manual (`manual`).
@@ -10,14 +10,13 @@ Pages (`http_port`), read-only but for `POST /v1/lab/deeds` and `POST /v1/course
 - `/v1/metrics/...`: the metrics of members and agents, for a Prometheus that cannot reach them (`scraping`).
 - `/v1/faults/audit`: active faults and leftovers on each node (`fault_audit`).
 - `/v1/faults/support`: which faults each node can do (`fault_support`).
-- `/v1/namespaces/NS/workloads/KIND/NAME/data`: the database files in a workload's pods (`data_search`).
-- `/v1/namespaces/NS/egress`: the connections that leave a namespace (`egress`).
 - `/v1/...`: live views, runs and their artifacts (`artifacts`).
 - `/v1/lab...`, `/v1/runs/UID/replay`, `.../proofs`, `.../differences`: the lab as browsers watch it
   (`web_ui`).
 - `/v1/course...`: the lessons (`web_ui.lessons`).
 
-Loads (`locust_port`): `load_list` and `locust`. What browsers may do on either: `guard`.
+Loads (`locust_port`): `load_list` and `locust`. On either, `guard` keeps other sites out, and `access`
+decides what needs the token.
 """
 
 import asyncio
@@ -29,9 +28,8 @@ from aiohttp import web
 from faultlab.course.calls import SANDBOX_CALLS
 from faultlab_operator.core import WorkQueue
 from faultlab_operator.faults.agents import Agents
+from faultlab_operator.http.access import Access
 from faultlab_operator.http.artifacts import ArtifactHandlers
-from faultlab_operator.http.data_search import DataSearch
-from faultlab_operator.http.egress import EgressReports
 from faultlab_operator.http.fault_audit import FaultAudit
 from faultlab_operator.http.fault_support import FaultSupportReport
 from faultlab_operator.http.guard import add_headers, make_guard_middleware
@@ -43,7 +41,6 @@ from faultlab_operator.http.locust import LocustProxy
 from faultlab_operator.http.manual import Manual
 from faultlab_operator.http.player import Player, bind_calls
 from faultlab_operator.http.scraping import ScrapeProxy
-from faultlab_operator.http.tokens import Tokens
 from faultlab_operator.http.web_ui.files import PageFiles
 from faultlab_operator.http.web_ui.lab_snapshot import LabSnapshots
 from faultlab_operator.http.web_ui.service import WebUi
@@ -72,23 +69,18 @@ async def start(
     services: Services,
     store: RunStore,
     ready: ReadinessCheck,
-    key: Callable[[], str] = str,
     queue: WorkQueue | None = None,
     agents: Agents | None = None,
 ) -> HttpServers:
     """Starts both servers on all addresses. Port 0 picks a free one. Raises OSError if a port is taken.
 
-    `key` returns the agents' key once it is known; without it, the web UI can perform no actions. `queue` is
-    the work queue that `/metrics` reports on.
+    `queue` is the work queue that `/metrics` reports on.
     """
     settings = services.settings
-    apps = [build_pages(services, store, ready, key, queue), build_locust(services, store)]
+    apps = [build_pages(services, store, ready, queue), build_locust(services, store)]
     if agents is not None:
         apps[0].add_routes(FaultAudit(services, agents).routes())
         apps[0].add_routes(FaultSupportReport(services, agents).routes())
-        tokens = Tokens(key, settings.namespace)
-        apps[0].add_routes(DataSearch(services, agents, tokens).routes())
-        apps[0].add_routes(EgressReports(services, agents, tokens).routes())
     runners: list[web.AppRunner] = []
     ports: list[int] = []
     try:
@@ -107,23 +99,20 @@ async def start(
 
 
 def build_pages(
-    services: Services,
-    store: RunStore,
-    ready: ReadinessCheck,
-    key: Callable[[], str],
-    queue: WorkQueue | None,
+    services: Services, store: RunStore, ready: ReadinessCheck, queue: WorkQueue | None
 ) -> web.Application:
     """Returns the application of the pages' port: web UI, manual, runs, health checks and metrics."""
-    app = _create_application(services)
+    app = _create_application(services, serves_loads=False)
     live = LiveViews(services, store)
-    artifacts = ArtifactHandlers(services, store, live, Tokens(key, services.settings.namespace))
-    web_ui = WebUi(services, store, key)
+    artifacts = ArtifactHandlers(services, store, live)
+    web_ui = WebUi(services, store)
     app.cleanup_ctx.append(web_ui.watch)
     app.cleanup_ctx.append(LoadEventPublisher(services, web_ui.journal).run_in_background)
     app.on_shutdown.append(web_ui.close)
     app.add_routes(
         [
-            *PageFiles(IndexPage(services, store, live, web_ui.masked_scenarios).render).routes(),
+            *PageFiles().routes(),
+            web.get("/runs", IndexPage(services, store, live, web_ui.masked_scenarios).render),
             *Manual().routes(),
             *Player("operator", bind_calls(app, SANDBOX_CALLS)).routes(),
             web.get("/healthz", _handle_health_check),
@@ -139,17 +128,20 @@ def build_pages(
 
 def build_locust(services: Services, store: RunStore) -> web.Application:
     """Returns the application that lists the loads and proxies their own Locust pages."""
-    app = _create_application(services)
+    app = _create_application(services, serves_loads=True)
     proxy = LocustProxy(services)
     app.add_routes([*LoadList(services, store).routes(), *proxy.routes()])
     app.cleanup_ctx.append(proxy.open_session)
     return app
 
 
-def _create_application(services: Services) -> web.Application:
-    """Returns an application without routes that guards browser requests and adds the common headers."""
+def _create_application(services: Services, *, serves_loads: bool) -> web.Application:
+    """Returns an application that guards and authorizes requests, and adds the common headers."""
     settings = services.settings
-    app = web.Application(middlewares=[make_guard_middleware((settings.pages_url, settings.locust_url))])
+    access = Access(services, serves_loads=serves_loads)
+    guard = make_guard_middleware((settings.pages_url, settings.locust_url))
+    app = web.Application(middlewares=[guard, access.check])
+    app.add_routes(access.routes())
     app.on_response_prepare.append(add_headers)
     return app
 

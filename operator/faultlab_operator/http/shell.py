@@ -36,7 +36,7 @@ def render_html_page(template: str, **values: object) -> web.Response:
 class _Assets:
     def __init__(self) -> None:
         self.style = _read("look.css") + _read("pages.css")
-        self.script = _read("refresh.js") + _read("tickets.js")
+        self.script = _read("refresh.js") + _read("login.js")
         self.policy = (
             f"{DENY_ALL_POLICY}; style-src {format_source_hash(self.style)}; "
             f"script-src {format_source_hash(self.script)}; "

@@ -6,12 +6,12 @@ Secret is never overwritten, because agents may be running with its key.
 
 import asyncio
 import logging
-from typing import Any, Final
+from typing import Final
 
 from faultlab_operator.core.clock import Clock
-from faultlab_operator.errors import Conflict, KubeError, NotFound, SecretUnusable
+from faultlab_operator.errors import KubeError, SecretUnusable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.shared_key import build_key_secret, describe_secret_problem, extract_key_text
+from faultlab_operator.kube.shared_key import establish_key, require_key_text
 
 log = logging.getLogger(__name__)
 
@@ -41,12 +41,8 @@ class AgentKey:
 
         Raises SecretUnusable or KubeError.
         """
-        try:
-            secret = await self._kube.get("Secret", self._namespace, SECRET)
-        except NotFound:
-            secret = await self._create_secret()
+        self._value = await establish_key(self._kube, self._namespace, SECRET)
         self._read_at = self._clock.monotonic()
-        self._value = extract_agent_key(secret, self._namespace)
 
     async def renew(self, refused_key: str) -> bool:
         """Reads the Secret again after an agent refused a key, and returns whether the key is now a different
@@ -59,38 +55,7 @@ class AgentKey:
                 self._read_at = self._clock.monotonic()
                 try:
                     secret = await self._kube.get("Secret", self._namespace, SECRET)
-                    self._value = extract_agent_key(secret, self._namespace)
+                    self._value = require_key_text(secret)
                 except (KubeError, SecretUnusable) as error:
                     log.warning("an agent refused its key, and there is no other: %s", error)
             return self._value != refused_key
-
-    async def _create_secret(self) -> dict[str, Any]:
-        """Creates and returns the Secret, with a new random key.
-
-        If another process was faster, returns that process's Secret.
-        """
-        labels = {"app.kubernetes.io/part-of": "faultlab", "app.kubernetes.io/managed-by": "faultlab"}
-        try:
-            secret = await self._kube.create(
-                build_key_secret({"name": SECRET, "namespace": self._namespace, "labels": labels})
-            )
-        except Conflict:
-            return await self._kube.get("Secret", self._namespace, SECRET)
-        log.info("created the agents' key: Secret %s/%s", self._namespace, SECRET)
-        return secret
-
-
-def extract_agent_key(secret: dict[str, Any], namespace: str) -> str:
-    """Returns the key that the operator shares with its agents, from their Kubernetes Secret.
-
-    Raises SecretUnusable, with instructions for replacing the Secret, if it has no usable key.
-    """
-    key = extract_key_text(secret)
-    if key is not None:
-        return key
-    problem = describe_secret_problem(secret, "printable ASCII characters")
-    raise SecretUnusable(
-        f"Secret {namespace}/{SECRET} {problem}, and the operator does not overwrite it: delete it "
-        f"(`kubectl -n {namespace} delete secret {SECRET}`), delete the operator's pod so that it creates a "
-        "new one, then delete the agents' pods so that they start with it"
-    )

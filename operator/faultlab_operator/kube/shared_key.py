@@ -2,9 +2,18 @@
 
 import base64
 import binascii
+import contextlib
+import logging
 import secrets
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
+
+from faultlab_operator.errors import Conflict, NotFound, SecretUnusable
+
+if TYPE_CHECKING:
+    from faultlab_operator.kube.client import KubeClient
+
+log = logging.getLogger(__name__)
 
 FIELD: Final = "key"
 MIN_KEY_BYTES: Final = 16
@@ -12,9 +21,37 @@ MIN_KEY_BYTES: Final = 16
 RANDOM_BYTES: Final = 32
 
 
-def build_key_secret(metadata: Mapping[str, Any]) -> dict[str, Any]:
+async def establish_key(kube: "KubeClient", namespace: str, name: str, size: int = RANDOM_BYTES) -> str:
+    """Returns the key in a Secret of the lab, which is first created with `size` random bytes if missing.
+
+    Raises SecretUnusable or KubeError.
+    """
+    with contextlib.suppress(NotFound):
+        return require_key_text(await kube.get("Secret", namespace, name))
+    labels = {"app.kubernetes.io/part-of": "faultlab", "app.kubernetes.io/managed-by": "faultlab"}
+    with contextlib.suppress(Conflict):  # Another process was faster.
+        await kube.create(build_key_secret({"name": name, "namespace": namespace, "labels": labels}, size))
+        log.info("created Secret %s/%s", namespace, name)
+    return require_key_text(await kube.get("Secret", namespace, name))
+
+
+def require_key_text(secret: Mapping[str, Any]) -> str:
+    """Returns the key in a Secret of the lab. Raises SecretUnusable, which says how to replace the Secret."""
+    key = extract_key_text(secret)
+    if key is not None:
+        return key
+    namespace = secret["metadata"]["namespace"]
+    name = secret["metadata"]["name"]
+    problem = describe_secret_problem(secret, "printable ASCII characters")
+    raise SecretUnusable(
+        f"Secret {namespace}/{name} {problem}, and the operator does not overwrite it: delete it "
+        f"(`kubectl -n {namespace} delete secret {name}`), and then the operator's and the agents' pods"
+    )
+
+
+def build_key_secret(metadata: Mapping[str, Any], size: int = RANDOM_BYTES) -> dict[str, Any]:
     """Returns the manifest of a Secret with a new random key of printable characters."""
-    key = base64.b64encode(secrets.token_hex(RANDOM_BYTES).encode()).decode()
+    key = base64.b64encode(secrets.token_hex(size).encode()).decode()
     return {
         "apiVersion": "v1",
         "kind": "Secret",

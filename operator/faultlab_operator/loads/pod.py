@@ -4,8 +4,6 @@ The kubelet never restarts the load, because only the operator knows whether it 
 been stopped. The workers are processes in the one Pod, so that they share a monotonic clock and a disk.
 """
 
-import hashlib
-import hmac
 from collections.abc import Collection, Iterator, Mapping
 from typing import Final, NamedTuple
 
@@ -15,7 +13,6 @@ from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import (
     FOLLOW_MEMBERS,
     PROGRESS,
-    TOKEN_DIGEST,
     Arrival,
     Keys,
     LoadConfig,
@@ -49,6 +46,7 @@ from faultlab_operator.children.common import (
     build_config_map,
     build_http_probe,
 )
+from faultlab_operator.children.load_token import build_token_variables
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.loads.client import resolve_weights
 from faultlab_operator.loads.locustfile import DEFAULT_KEY
@@ -95,11 +93,6 @@ class SecretCopy(NamedTuple):
 def get_load_pod_name(name: str) -> str:
     """Returns `NAME-load`, the name of the pod of the LoadTest `name`."""
     return f"{name}-load"
-
-
-def derive_token(key: str, load_uid: str) -> str:
-    """Derives a token from the operator's key, so that it survives a restart and is valid for one load."""
-    return hmac.new(key.encode(), f"load {load_uid}".encode(), "sha256").hexdigest() if key else ""
 
 
 def convert_arrival(load: LoadTest) -> Arrival:
@@ -288,7 +281,7 @@ def build_load_children(
     """Returns the load's ConfigMap and Pod.
 
     The pod refers to no Secret except `secrets`, and gets `certificates`, the CA of `tls`, through its
-    ConfigMap. `token` authorizes changing the members' addresses and reading response bodies.
+    ConfigMap. The pod serves only requests with `token`.
     `progress` is that of the load's earlier pods.
     """
     name = load.metadata.name
@@ -363,16 +356,12 @@ def _build_pod_spec(
     token: str,
     secrets: SecretCopy | None,
 ) -> Object:
-    """Returns the spec of the pod that runs `faultlab-load` once, with resources for its number of workers.
-
-    The pod gets only a digest of the token.
-    """
+    """Returns the spec of the pod that runs `faultlab-load` once, with resources for its workers."""
     files = list(_iter_optional_volumes(load, secrets, tls))
     mounts = [{"name": name, "mountPath": folder, "readOnly": True} for name, folder, _ in files]
     volumes = [{"name": name, **source} for name, _, source in files]
     env: list[Object] = [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
-    if token:
-        env.append({"name": TOKEN_DIGEST, "value": hashlib.sha256(token.encode()).hexdigest()})
+    env += build_token_variables(token)
     if secrets is not None and load.spec.own_code is not None:
         env += secrets.to_env()
     if (code := convert_locustfile(load, secrets.variables if secrets else ())) and code.requirements:

@@ -13,6 +13,7 @@ from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.apply import ChildrenApplier
 from faultlab_operator.children.common import Object, compute_digest
+from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.children.standing_pod import delete_if_obsolete, has_ended, keep_pod
 from faultlab_operator.children.validation_messages import describe_validation_error
@@ -31,7 +32,6 @@ from faultlab_operator.loads.pod import (
     SecretCopy,
     build_load_children,
     convert_arrival,
-    derive_token,
     get_load_pod_name,
 )
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
@@ -228,7 +228,7 @@ class LoadTestReconciler:
         """Returns a digest of the settings whose change needs a new pod. A pod follows users and rate."""
         fixed = load.spec.model_dump(mode="json", exclude={"users", "arrival"})
         login = SYSTEMS[system.kind_name].clients.login(system)
-        return compute_digest(fixed, self._services.settings.image, login)
+        return compute_digest(fixed, self._services.settings.image, login, self._derive_token(load))
 
     def _find_system(self, load: LoadTest) -> Resource | None:
         """Returns the load's system, or None if it does not exist or is invalid."""
@@ -247,7 +247,7 @@ class LoadTestReconciler:
         services = self._services
         address = (pod.get("status") or {}).get("podIP")
         if address and not has_ended(pod) and not is_terminating(pod):
-            services.loads.follow(key.namespace, key.name, address)
+            services.loads.follow(key.namespace, key.name, address, token=self._derive_token(load))
         else:
             services.loads.forget(key.namespace, key.name)
         status = services.loads.get_status(key.namespace, key.name)
@@ -389,9 +389,7 @@ class LoadTestReconciler:
         if current == status.addresses:
             return
         try:
-            await self._services.loads.relocate(
-                namespace, load.metadata.name, current, self._derive_token(load)
-            )
+            await self._services.loads.relocate(namespace, load.metadata.name, current)
         except MemberUnreachable as error:
             log.warning("%s; it is tried again", error)
 

@@ -48,6 +48,7 @@ class _LoadPoller:
         self.name = name
         self.address = address
         self.base_url = f"http://{format_url_host(address)}:{port}"
+        self.headers: dict[str, str] = {}
         self.status: LoadStatus | None = None
         self.reachable = False
         self._http = http
@@ -113,19 +114,19 @@ class LoadsHub:
         """Calls `listener(namespace, name)` after each poll."""
         self._listeners.append(listener)
 
-    def follow(self, namespace: str, name: str, address: str, *, notify: bool = True) -> None:
-        """Starts polling the load pod of the LoadTest `name` at its pod IP.
+    def follow(
+        self, namespace: str, name: str, address: str, *, token: str = "", notify: bool = True
+    ) -> None:
+        """Starts polling the load pod of the LoadTest `name` at its pod IP. `token` is the load's own.
 
         For a pod that belongs to no LoadTest, pass a name from `make_hub_name` and `notify=False`.
         """
         key = (namespace, name)
-        known = self._loads.get(key)
-        if known is not None:
-            if known.address == address:
-                return
+        if key not in self._loads or self._loads[key].address != address:
             self.forget(namespace, name)
-        on_status = functools.partial(self._notify, key) if notify else _ignore_status
-        self._loads[key] = _LoadPoller(self._http, name, address, self._port, on_status)
+            on_status = functools.partial(self._notify, key) if notify else _ignore_status
+            self._loads[key] = _LoadPoller(self._http, name, address, self._port, on_status)
+        self._loads[key].headers = {"Authorization": f"Bearer {token}"}
 
     def forget(self, namespace: str, name: str) -> None:
         """Stops polling the load and drops its status; safe to repeat."""
@@ -180,9 +181,9 @@ class LoadsHub:
         """
         await self._post(namespace, name, "offer", msgspec.json.encode(offer))
 
-    async def relocate(self, namespace: str, name: str, addresses: dict[str, str | None], token: str) -> None:
+    async def relocate(self, namespace: str, name: str, addresses: dict[str, str | None]) -> None:
         """Tells the load where its members are now; idempotent. Raises MemberUnreachable."""
-        await self._post(namespace, name, "addresses", msgspec.json.encode(addresses), token=token)
+        await self._post(namespace, name, "addresses", msgspec.json.encode(addresses))
 
     async def send_lab_events(self, namespace: str, name: str, lab_events: LabUpdate) -> None:
         """Sends the lab's events to the load, for its page.
@@ -193,14 +194,7 @@ class LoadsHub:
         await self._post(namespace, name, "lab", msgspec.json.encode(lab_events), poll_after=False)
 
     async def _post(
-        self,
-        namespace: str,
-        name: str,
-        endpoint: str,
-        body: bytes,
-        *,
-        poll_after: bool = True,
-        token: str = "",
+        self, namespace: str, name: str, endpoint: str, body: bytes, *, poll_after: bool = True
     ) -> None:
         """Posts to one of the load's endpoints.
 
@@ -212,7 +206,7 @@ class LoadsHub:
             async with self._http.post(
                 f"{load.base_url}/faultlab/{endpoint}",
                 data=body,
-                headers={"Authorization": f"Bearer {token}"} if token else None,
+                headers=load.headers,
                 timeout=aiohttp.ClientTimeout(total=5),
                 allow_redirects=False,
             ) as response:
@@ -240,6 +234,7 @@ class LoadsHub:
         try:
             async with self._http.get(
                 f"{load.base_url}/faultlab/history",
+                headers=load.headers,
                 timeout=aiohttp.ClientTimeout(total=timeout_s),
                 allow_redirects=False,
             ) as response:
@@ -265,9 +260,7 @@ class LoadsHub:
                 partial.unlink(missing_ok=True)
         return size
 
-    async def fetch_page(
-        self, namespace: str, name: str, path: str, *, max_bytes: int, token: str = ""
-    ) -> bytes:
+    async def fetch_page(self, namespace: str, name: str, path: str, *, max_bytes: int) -> bytes:
         """Fetches this path from Locust's web UI, and returns the body.
 
         Raises MemberUnreachable if it cannot be fetched, or is longer than `max_bytes`.
@@ -277,7 +270,7 @@ class LoadsHub:
         try:
             async with self._http.get(
                 f"{load.base_url}/{path}",
-                headers={"Authorization": f"Bearer {token}"} if token else None,
+                headers=load.headers,
                 timeout=aiohttp.ClientTimeout(total=PAGE_TIMEOUT_S),
                 allow_redirects=False,
             ) as response:

@@ -4,7 +4,7 @@ Its style and script are made from the sources of the lab's page (`web/src/repor
 and all tables also work without the script, and on paper.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from importlib import resources
 from itertools import chain
 from typing import Final, NamedTuple
@@ -68,20 +68,15 @@ class _Replay(NamedTuple):
     """How many seconds of the run the replay covers, if not all."""
 
 
-def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change] = ()) -> str:
+def render_report(
+    run: RecordedRun,
+    verdict: VerdictDocument,
+    changes: Sequence[Change] = (),
+    findings: Diagnosis | None = None,
+) -> str:
     """Renders the report.
 
-    `changes` are those of the run's `Replay`; without any, it has only static charts.
-    """
-    return next(render_reports(run, verdict, changes, Diagnosis()))
-
-
-def render_reports(
-    run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change], findings: Diagnosis
-) -> Iterator[str]:
-    """Yields the run's HTML report twice: in full, and then redacted for readers without the token.
-
-    Both embed a replay of `changes` if it fits.
+    `changes` are those of the run's `Replay`; without any, or if they do not fit, it has only static charts.
     """
     verdict = upgrade_verdict(verdict)
     buckets = bucket_operations(run.operations, run.missing_writes.values())
@@ -102,7 +97,7 @@ def render_reports(
         "tiles": [(figure, classify_harm(figure, summary)) for figure in figures[:MAX_TILES]],
         "further_figures": figures[MAX_TILES:],
         "proof": proof,
-        "diagnostics": render_diagnostics(run, findings, time_axis, has_passed=has_passed),
+        "diagnostics": render_diagnostics(run, findings or Diagnosis(), time_axis, has_passed=has_passed),
         **_draw_load_charts(run, time_axis, buckets),
         "description": description,
         "statistics": list_statistics(verdict, summary),
@@ -125,9 +120,7 @@ def render_reports(
     }
     without_replay = render_page("report.html", **values, replay=None)
     replay = _build_replay(run, verdict, changes, MAX_BYTES - len(without_replay.encode()))
-    yield without_replay if replay is None else render_page("report.html", **values, replay=replay)
-    values["diagnostics"] = render_diagnostics(run, findings.redact(), time_axis, has_passed=has_passed)
-    yield render_page("report.html", **values, replay=replay)
+    return without_replay if replay is None else render_page("report.html", **values, replay=replay)
 
 
 def render_page(template: str, **values: object) -> str:

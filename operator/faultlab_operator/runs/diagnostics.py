@@ -1,30 +1,21 @@
 """The files of a run that help to explain a failure: logs, error responses, and how containers ended.
 
-Logs and response bodies are users' data. They appear only in the files that need the page's token
-(docs/decisions/permissions.md). Their text is masked but not escaped, so it may contain markup and control
-characters. Times are wall times in nanoseconds.
+Logs and response bodies are users' data. Their text is masked but not escaped, so it may contain markup and
+control characters. Times are wall times in nanoseconds.
 """
 
 from pathlib import Path
-from typing import Final, Literal, TypeVar
+from typing import Literal, TypeVar
 
 import msgspec
 
 from faultlab.contract.run_files import CONTAINERS_FILE as CONTAINERS_FILE
 from faultlab.contract.run_files import LEAD_FILE as LEAD_FILE
 from faultlab.contract.run_files import LOGS_FILE as LOGS_FILE
-from faultlab.contract.run_files import PUBLIC_REPORT_FILE as PUBLIC_REPORT_FILE
 from faultlab.contract.run_files import RESPONSES_FILE as RESPONSES_FILE
-from faultlab.contract.run_files import TOKEN_ONLY_FILES as TOKEN_ONLY_FILES
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import REPORT_FILE, replace_file
-
-PUBLIC_VARIANTS: Final = {REPORT_FILE: PUBLIC_REPORT_FILE}
-"""Maps each file that may quote diagnostics to the file that a request without the token gets instead.
-
-The judge must write the variant whenever `has_private_files` is true. Otherwise such a request is refused.
-"""
+from faultlab_operator.runs.record import replace_file
 
 WithheldReason = Literal["disabled", "noConsent", "forbidden", "unavailable", "limit", "secretUnreadable"]
 """Why logs or response bodies were not collected.
@@ -111,7 +102,7 @@ class WithheldLogs(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Containers(msgspec.Struct, frozen=True, rename="camel"):
-    """`containers.json`. It has no text of the user's, so it needs no token."""
+    """`containers.json`."""
 
     terminations: tuple[Termination, ...] = ()
     withheld_logs: tuple[WithheldLogs, ...] = ()
@@ -135,11 +126,6 @@ class ErrorResponses(msgspec.Struct, frozen=True, rename="camel"):
 
     responses: tuple[ErrorResponse, ...] = ()
     withheld: WithheldReason | None = None
-
-
-def has_private_files(directory: Path) -> bool:
-    """Returns whether the run has a file that needs the token, which its report may then quote."""
-    return any((directory / name).exists() for name in TOKEN_ONLY_FILES)
 
 
 def read_logs(directory: Path) -> Logs:

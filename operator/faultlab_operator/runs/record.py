@@ -17,7 +17,7 @@ from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.own_client import LOG_FILE
 from faultlab.contract.pod_traffic import FaultTraffic, Link
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDocument
-from faultlab.contract.run_files import CONTAINERS_FILE
+from faultlab.contract.run_files import CONTAINERS_FILE, LEAD_FILE, LOGS_FILE, RESPONSES_FILE
 from faultlab.contract.wording import add_missing_weight
 from faultlab.masking import Masker
 from faultlab_operator.common.masking import ManifestSecrets
@@ -54,6 +54,9 @@ ARTIFACTS = (
     RUN_FILE,
     USAGE_FILE,
     CONTAINERS_FILE,
+    LOGS_FILE,
+    RESPONSES_FILE,
+    LEAD_FILE,
     *LOCUST_FILES,
     LOG_FILE,
 )

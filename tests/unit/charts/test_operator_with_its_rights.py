@@ -155,6 +155,7 @@ def test_nothing_of_its_work_is_refused(operator: tuple[Cluster, Operator]) -> N
     stray = f"/apis/faultlab.dev/v1alpha1/namespaces/{NAMESPACE}/loadtests/waiting"
     home = [
         f"/api/v1/namespaces/{NAMESPACE}/secrets/faultlab-agent",
+        f"/api/v1/namespaces/{NAMESPACE}/secrets/faultlab-token",
         f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases/faultlab-operator",
     ]
     try:

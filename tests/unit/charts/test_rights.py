@@ -55,6 +55,7 @@ AT_HOME = {
     "update leases.coordination.k8s.io faultlab-operator",
     "create secrets",
     "get secrets faultlab-agent",
+    "get secrets faultlab-token",
 }
 ELSEWHERE = "somebody-elses"
 
@@ -136,5 +137,6 @@ def test_operator_of_named_namespaces_may_read_no_other_secrets(confined: Cluste
     )
     assert may_get("faultlab", "demo-peers")
     assert may_get(NAMESPACE, "faultlab-agent")
+    assert may_get(NAMESPACE, "faultlab-token")
     assert not may_get(NAMESPACE, "another")
     assert not may_get(ELSEWHERE, "demo-peers")

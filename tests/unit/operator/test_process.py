@@ -17,7 +17,9 @@ import pytest_asyncio
 import yaml
 
 from faultlab import __version__
+from faultlab.contract.web_ui import TOKEN_HEADER
 from faultlab_operator.core.settings import Settings
+from faultlab_operator.kube.shared_key import extract_key_text
 
 from tests.support.free_ports import free_ports
 from tests.support.platforms import needs_linux
@@ -147,8 +149,18 @@ async def test_it_answers_that_it_is_healthy(operator: Process) -> None:
 
 
 @in_the_modules_loop
-async def test_it_makes_the_agents_key(operator: Process) -> None:
-    assert operator.registry.get("secrets", NAMESPACE, "faultlab-agent")["data"]["key"]
+async def test_it_makes_the_agents_key_and_a_token_that_is_unrelated(operator: Process) -> None:
+    async def ask(secret: str) -> int:
+        key = extract_key_text(operator.find("Secret", secret) or {}) or ""
+        async with (
+            aiohttp.ClientSession(headers={TOKEN_HEADER: key}) as http,
+            http.get(f"http://127.0.0.1:{operator.port}/v1/runs") as response,
+        ):
+            return response.status
+
+    await until(lambda: ask("faultlab-token"), holds=lambda status: status == 200)
+    assert operator.find("Secret", "faultlab-agent")["data"]["key"]
+    assert await ask("faultlab-agent") == 403
 
 
 @in_the_modules_loop

@@ -1,9 +1,9 @@
 /** The course on the lab's page, where a lesson runs on real processes. The page loads this on demand. */
 
 import { followStream } from "../model/feed.ts";
+import { getCsrfHeader } from "../model/session.ts";
 import { el, setText } from "../ui/dom.ts";
 import { setWorld } from "../ui/world.ts";
-import { readToken } from "../views/actions.ts";
 import { MAX_ANIMATED_AGE_MS, View } from "../views/view.ts";
 import { Course } from "./course.ts";
 import type { Contents, Opening, Played, Run, SideBySide } from "./documents.ts";
@@ -31,7 +31,6 @@ class LabSource implements Source {
   readonly about = "Here a lesson runs on real processes in your lab, or at once in the simulator or from a recording.";
   readonly manual = "manual/";
   readonly failover = "./";
-  readonly #token = readToken();
   #contents: Contents | undefined;
   #view: View | undefined;
 
@@ -69,7 +68,7 @@ class LabSource implements Source {
     // The lab's picture appears later, when scrolling would surprise the student, so reserve its space now.
     progressArea.classList.add("roomy");
     progressArea.scrollIntoView({ block: "start" });
-    const { uid } = await fetchJson<{ uid: string }>(`${address}?${query}`, { method: "POST", headers: { "X-Faultlab-Token": this.#token } });
+    const { uid } = await fetchJson<{ uid: string }>(`${address}?${query}`, { method: "POST", headers: getCsrfHeader() });
     const stopFollowing = this.#showLab(progressArea);
     try {
       for (let poll = 0; poll < MAX_POLLS; poll++) {

@@ -86,7 +86,5 @@ export async function fetchDifferences(before: string, after: string): Promise<D
 }
 
 export async function fetchPastRuns(): Promise<PastRun[]> {
-  const response = await fetch("v1/runs");
-  if (!response.ok) throw new Error(`the lab answered ${response.status}`);
-  return ((await response.json()) as { runs?: PastRun[] }).runs ?? [];
+  return (await fetchDocument<{ runs?: PastRun[] }>("v1/runs")).runs ?? [];
 }

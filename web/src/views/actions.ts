@@ -8,23 +8,11 @@ import { prefixNamespace } from "../model/namespaces.ts";
 import type { Panel } from "../ui/panel.ts";
 import type { State } from "../model/state.ts";
 import type { Selection } from "../topology/topology.ts";
-import { isOnCluster } from "../ui/world.ts";
+import { getCsrfHeader } from "../model/session.ts";
 import { formatDuration } from "../model/format.ts";
 
-const TOKEN_STORAGE_KEY = "faultlab-token";
 const DEFAULT_SCENARIO = "raft-leader-partition";
-const CLUSTER_LINK = "kubectl -n faultlab-system exec deployment/faultlab-operator -- faultlab-operator --page";
 const DURATIONS_S = [5, 10, 20, 30, 60];
-
-/** Returns the token from the link that `faultlab up` or `make kind-up` prints. Removes it from the address, which people copy. */
-export function readToken(): string {
-  const fromLink = /[#&]token=([^&]+)/.exec(location.hash)?.[1];
-  if (fromLink) {
-    sessionStorage.setItem(TOKEN_STORAGE_KEY, decodeURIComponent(fromLink));
-    history.replaceState(null, "", location.pathname + location.search);
-  }
-  return sessionStorage.getItem(TOKEN_STORAGE_KEY) ?? "";
-}
 
 const PHASE_MESSAGES = {
   waiting: "The fault is about to begin", standing: "The fault is active", healing: "The fault has ended; probes are checking that it is gone",
@@ -33,7 +21,8 @@ const PHASE_MESSAGES = {
 
 export class Actions {
   readonly root = el("div", { class: "tools" });
-  readonly #token = readToken();
+  /** How to get the token, if this browser lacks it. */
+  refusal = "";
   #actions: Action[] = [];
   #form: Form | undefined;
 
@@ -97,7 +86,7 @@ export class Actions {
   }
 
   #open(title: string, fill: (form: Form) => (Node | false)[]): void {
-    const form = (this.#form = new Form(this.#token));
+    const form = (this.#form = new Form(this.refusal));
     const children = fill(form).filter((child): child is Node => !!child);
     this.panel.open(title, el("div", { class: "deeds" }, ...children), form.preview, form.status, form.faultStatus, form.yaml, form.copy);
   }
@@ -138,9 +127,9 @@ class Form {
   #seconds = 10;
   #scenario: string | undefined;
 
-  constructor(private readonly token: string) {
+  constructor(private readonly refusal: string) {
     this.copy.addEventListener("click", () => void this.#copy());
-    if (!token) this.status.append("To do something from here, open the page with the link that this prints:", el("code", {}, isOnCluster() ? CLUSTER_LINK : "faultlab up"));
+    this.status.append(refusal);
   }
 
   drawDurationSelect(): HTMLElement {
@@ -178,7 +167,7 @@ class Form {
 
   drawButton(action: Action, order: Partial<Order> | (() => Partial<Order>), title = action.title): HTMLElement {
     const act = (): void => void this.#send({ ...(typeof order === "function" ? order() : order), deed: action.name });
-    return el("button", { type: "button", class: "deed", disabled: !this.token, click: act }, title);
+    return el("button", { type: "button", class: "deed", disabled: !!this.refusal, click: act }, title);
   }
 
   async #send(order: Order): Promise<void> {
@@ -187,7 +176,7 @@ class Form {
     try {
       const response = await fetch("v1/lab/deeds", {
         method: "POST",
-        headers: { "Content-Type": "application/json", "X-Faultlab-Token": this.token },
+        headers: { "Content-Type": "application/json", ...getCsrfHeader() },
         body: JSON.stringify({ ...order, scenario: this.#scenario, seconds: this.#seconds, preview }),
       });
       if (!response.ok) throw new Error((await response.text()).trim() || `The lab answered ${response.status}`);

@@ -1,23 +1,23 @@
 """How a load pod is configured, and the documents it serves beside Locust's page.
 
-Beside Locust's own routes on LOCUST_PORT, a load pod serves:
+Beside Locust's own routes on LOCUST_PORT, a load pod serves these. `may_serve` guards them all.
 
 - `GET /faultlab/status`: a `LoadStatus`.
 - `POST /faultlab/finish`: stop offering load, let open operations end, read every key once more
   (the final read, part of the history), close the history. Answers 202 at once; `LoadStatus.phase`
   becomes `finished`. Safe to repeat.
 - `POST /faultlab/offer` with a `LoadOffer`: offer this from now on. Answers 202, or 409 once the load ends.
-- `POST /faultlab/addresses` with new `LoadStatus.addresses`: connect there from now on. Answers 202, or 403
-  without the bearer token of `TOKEN_DIGEST`.
+- `POST /faultlab/addresses` with new `LoadStatus.addresses`: connect there from now on. Answers 202.
 - `GET /faultlab/history`: the history so far as NDJSON, time-ordered; complete once `finished`. Whatever
   changed the load while it ran is recorded in it as well, as an `info` of the process `nemesis` whose value
   is a `LoadChange`. A service's history ends with a report on its users: see `faultlab.contract.users`.
-- `GET /faultlab/responses`: a list of `ResponseSample`, which is empty until the load has ended. Answers 403
-  without the bearer token.
+- `GET /faultlab/responses`: a list of `ResponseSample`, which is empty until the load has ended.
 - `GET /faultlab/log`: the masked log of a load with the user's own client; 404 for other loads.
 - `POST /faultlab/lab`, `GET /faultlab/timeline`: what the Faults tab of the page shows (`load_timeline`).
 """
 
+import hashlib
+import os
 from datetime import datetime
 from typing import Final, Literal
 
@@ -28,8 +28,8 @@ from faultlab.contract.timeouts import Timeouts
 from faultlab.percentiles import percentile
 
 TOKEN_DIGEST: Final = "FAULTLAB_LOAD_TOKEN_SHA256"
-"""The environment variable with the digest of the token that allows changing a load's addresses. Clients send
-their login to those addresses, so reaching the load's port or reading its pod must not be enough."""
+"""The environment variable with the digest of the load's bearer token. The operator sets it in each pod."""
+REFUSAL: Final = "only the operator may call a load's pod: use port 8089 of the Service faultlab-pages\n"
 PROGRESS: Final = "FAULTLAB_LOAD_PROGRESS"
 """The environment variable with a `LoadProgress` as JSON. The operator sets it in each load's pod."""
 FOLLOW_MEMBERS = "faultlab.dev/follow-members"
@@ -529,3 +529,12 @@ def round_percentile(sorted_values: list[float], percent: int) -> float | None:
     if not sorted_values:
         return None
     return round(percentile(sorted_values, percent), 3)
+
+
+def may_serve(path: str, authorization: str) -> bool:
+    """Returns whether a load serves a request with this Authorization header.
+
+    The status is the readiness probe, and needs no token. A load that was started by hand has none.
+    """
+    digest = hashlib.sha256(authorization.removeprefix("Bearer ").encode(errors="replace")).hexdigest()
+    return path == "/faultlab/status" or os.environ.get(TOKEN_DIGEST, digest) == digest

@@ -16,7 +16,7 @@ import msgspec
 from flask import Flask, Response, request
 from locust.web import WebUI
 
-from faultlab.contract.load import LoadChange, LoadPhase
+from faultlab.contract.load import REFUSAL, LoadChange, LoadPhase, may_serve
 from faultlab.contract.load_timeline import LOAD_ID, MAX_LAB_UPDATE_BYTES, ErrorCount, LabUpdate
 from faultlab.contract.web_ui import TICK_MS, Load
 from faultlab.load.stats.retention import trim_statistics
@@ -68,7 +68,7 @@ class LoadView(Protocol):
 
 
 class FaultsTab:
-    """Adds the tab and its routes to Locust's page, and keeps Locust's own statistics bounded."""
+    """Adds the tab and its routes to Locust's page, guards the page, and keeps its statistics bounded."""
 
     def __init__(self, coordinator: LoadView, web_ui: WebUI) -> None:
         self._coordinator = coordinator
@@ -112,6 +112,12 @@ class FaultsTab:
         """
         pages = resources.files("faultlab.load").joinpath("page")
         files = {file.name: file.read_bytes() for file in pages.iterdir()}
+
+        @app.before_request
+        def require_token() -> Response | None:
+            if may_serve(request.path, request.headers.get("Authorization", "")):
+                return None
+            return Response(REFUSAL, status=403, mimetype="text/plain")
 
         @app.after_request
         def add_script(response: Response) -> Response:

@@ -1,6 +1,5 @@
 """The lab's routes beside Locust's own page; `faultlab.contract.load` describes them."""
 
-import hashlib
 import os
 import signal
 import sys
@@ -12,17 +11,11 @@ import msgspec
 from flask import Flask, Response, request
 from locust.env import Environment
 
-from faultlab.contract.load import PROGRESS, TOKEN_DIGEST, LoadOffer
+from faultlab.contract.load import PROGRESS, LoadOffer
 from faultlab.contract.spreadsheets import neutralize_formulas
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.faults_tab import FaultsTab
 from faultlab.load.service.responses import merge_samples
-
-
-def _has_token() -> bool:
-    """Returns whether the current request's bearer token matches the digest in the environment."""
-    token = request.headers.get("Authorization", "").removeprefix("Bearer ")
-    return hashlib.sha256(token.encode()).hexdigest() == os.environ.get(TOKEN_DIGEST)
 
 
 def _report_termination(app: Flask, environment: Environment) -> None:
@@ -91,8 +84,6 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
 
     @app.post("/faultlab/addresses")
     def addresses() -> Response:
-        if not _has_token():
-            return Response("only the operator may change a load's addresses\n", status=403)
         try:
             current = msgspec.json.decode(request.get_data(), type=dict[str, str | None])
         except msgspec.DecodeError as error:
@@ -104,8 +95,6 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
 
     @app.get("/faultlab/responses")
     def responses() -> Response:
-        if not _has_token():
-            return Response("only the operator may read response bodies\n", status=403)
         samples = merge_samples(chain.from_iterable(report.responses for report in coordinator.reports()))
         return Response(msgspec.json.encode(samples), mimetype="application/json")
 

@@ -1,8 +1,4 @@
-"""The actions of the web UI. Each creates the same resource as kubectl would, and shows it.
-
-They need the token, in a header that no other site's page can make a browser send, and whose value no such
-page knows. `http.guard` also refuses their requests by Origin.
-"""
+"""The actions of the web UI. Each creates the same resource as kubectl would, and shows it."""
 
 import asyncio
 import secrets
@@ -28,7 +24,6 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import UiAction
 from faultlab_operator.faults.rounds import awaits_round
 from faultlab_operator.faults.state import HEAL_NOW, is_finished, parse_fault
-from faultlab_operator.http.tokens import Tokens
 from faultlab_operator.http.web_ui import all_members
 from faultlab_operator.http.web_ui.keys import (
     KeyRequest,
@@ -55,14 +50,10 @@ T = TypeVar("T")
 
 
 class Actions:
-    """Lists and performs the web UI's actions.
+    """Lists and performs the web UI's actions."""
 
-    `key` returns the agents' key, from which the token is derived, or "" until it is known.
-    """
-
-    def __init__(self, services: Services, key: Callable[[], str]) -> None:
+    def __init__(self, services: Services) -> None:
         self._services = services
-        self.require_token = Tokens(key, services.settings.namespace).require_token
         self._fault_actions = {ui_action.name: (kind, ui_action) for kind, ui_action in _list_fault_actions()}
 
     def routes(self) -> list[web.RouteDef]:
@@ -84,8 +75,7 @@ class Actions:
         return _make_json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
 
     async def perform_action(self, request: web.Request) -> web.Response:
-        """Performs the action in the request's body (201), or only previews it (200). Requires the token."""
-        self.require_token(request)
+        """Performs the action in the request's body (201), or only previews it (200)."""
         if (request.content_length or 0) > MAX_REQUEST_BYTES:
             raise web.HTTPRequestEntityTooLarge(MAX_REQUEST_BYTES, request.content_length or 0)
         try:

@@ -1,12 +1,10 @@
 """Serves the web UI: the files that its build leaves in `page/`, and nothing else.
 
-They load nothing from other hosts, which the Content-Security-Policy enforces. If the UI is not built, `/` is
-the list of runs, which is always available at `/runs`.
+They load nothing from other hosts, which the Content-Security-Policy enforces.
 """
 
 import mimetypes
 import re
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
@@ -22,30 +20,20 @@ CACHE_FOREVER: Final = "public, max-age=31536000, immutable"
 """The caching policy for files with a content hash in their name."""
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,100}")
 
-PageHandler = Callable[[web.Request], Awaitable[web.Response]]
-
 
 class PageFiles:
-    """Serves the page's files; `runs` is the handler of the run list."""
+    """Serves the page's files."""
 
-    def __init__(self, runs: PageHandler, folder: Path = FOLDER) -> None:
-        self._runs = runs
+    def __init__(self, folder: Path = FOLDER) -> None:
         self._folder = folder
 
     def routes(self) -> list[web.RouteDef]:
-        """Returns the routes of `/`, `/runs` and `/assets/FILE`."""
-        return [
-            web.get("/", self.index),
-            web.get("/runs", self._runs),
-            web.get("/assets/{file}", self.serve_asset),
-        ]
+        """Returns the routes of `/` and `/assets/FILE`."""
+        return [web.get("/", self.index), web.get("/assets/{file}", self.serve_asset)]
 
-    async def index(self, request: web.Request) -> web.StreamResponse:
-        """Serves the web UI's `index.html`, or the run list if the web UI has not been built."""
-        page = self._folder / "index.html"
-        if not page.is_file():
-            return await self._runs(request)
-        return _make_file_response(page, "no-cache")
+    async def index(self, _request: web.Request) -> web.StreamResponse:
+        """Serves the web UI's `index.html`."""
+        return _make_file_response(self._folder / "index.html", "no-cache")
 
     async def serve_asset(self, request: web.Request) -> web.StreamResponse:
         """Serves a file from `assets/`, which browsers may cache forever, or 404."""

@@ -4,9 +4,9 @@ A lesson's settings are the parameter `set=NAME=VALUE`, repeated.
 
 - `GET v1/course`: the `Contents`. `GET v1/course/NAME`: the lesson's `Opening`.
 - `GET v1/course/NAME/run[?seed=N]`: `Played`, with a simulated or recorded run.
-- `POST v1/course/NAME/live`, with the page's token: starts the lesson's scenario, and returns `Started`.
+- `POST v1/course/NAME/live`: starts the lesson's scenario, and returns `Started`.
 - `GET v1/course/NAME/live/UID`: `Progress` (202) until that run is judged, and then `Played`.
-- `POST v1/course/NAME/comparison` with a `Pair`: `SideBySide`. It changes nothing, and needs no token.
+- `POST v1/course/NAME/comparison` with a `Pair`: `SideBySide`. It changes nothing.
 """
 
 import asyncio
@@ -133,8 +133,7 @@ class CourseHandlers:
         return _make_json_response(Played(run, play.build_outcome(lesson, run)))
 
     async def start_live_run(self, request: web.Request) -> web.Response:
-        """Starts the lesson's scenario on the cluster, and serves the run's uid. Requires the token."""
-        self._actions.require_token(request)
+        """Starts the lesson's scenario on the cluster, and serves the run's uid."""
         lesson, settings = await _parse_lesson_request(request)
         manifest = await asyncio.to_thread(
             build_lesson_manifest, lesson.build_live_run(settings), self._get_library()

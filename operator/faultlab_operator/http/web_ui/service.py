@@ -2,7 +2,7 @@
 
 import asyncio
 import secrets
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 
 from aiohttp import web
 
@@ -20,7 +20,7 @@ from faultlab_operator.services import Services
 class WebUi:
     """The web UI's backend. Register `watch` with `cleanup_ctx`, and `close` with `on_shutdown`."""
 
-    def __init__(self, services: Services, store: RunStore, key: Callable[[], str]) -> None:
+    def __init__(self, services: Services, store: RunStore) -> None:
         settings = services.settings
         page = f"{settings.pages_url}/" if settings.pages_url else ""
         self.journal = self._journal = Journal(secrets.token_hex(4), settings.world, page)
@@ -29,7 +29,7 @@ class WebUi:
         self.alarms = self._watcher.alarms
         self._stream = LabStream(self._journal, self._watcher)
         self._replays = ReplayHandlers(store)
-        self._actions = Actions(services, key)
+        self._actions = Actions(services)
         self._lessons = CourseHandlers(services, store, self._actions)
 
     def routes(self) -> list[web.RouteDef]:

@@ -11,6 +11,7 @@ from typing import Final
 
 from aiohttp import web
 
+from faultlab_operator.http.access import get_refusal
 from faultlab_operator.http.web_ui.journal import RETENTION_MS, Journal
 from faultlab_operator.http.web_ui.watcher import LabWatcher
 
@@ -36,9 +37,9 @@ class LabStream:
         """Returns the routes of `/v1/lab` and `/v1/lab/stream`."""
         return [web.get("/v1/lab", self.get_snapshot), web.get("/v1/lab/stream", self.stream)]
 
-    async def get_snapshot(self, _request: web.Request) -> web.Response:
+    async def get_snapshot(self, request: web.Request) -> web.Response:
         """Serves the lab's current state as one JSON document."""
-        data, _ = self._journal.encode_lab(_now_ms())
+        data, _ = self._journal.encode_lab(_now_ms(), restricted=bool(get_refusal(request)))
         return web.Response(body=data, content_type="application/json")
 
     async def stream(self, request: web.Request) -> web.StreamResponse:
@@ -81,30 +82,37 @@ class LabStream:
         A new or lagging viewer first gets the whole state, and an idle viewer gets keep-alive comments.
         """
         journal = self._journal
+        restricted = bool(get_refusal(request))
         last_event_id = request.headers.get("Last-Event-ID", "")
         first = journal.find_entry_after(last_event_id)
         await _write(response, RETRY)
         if first is None:
             # A viewer from before an operator restart already has more history than this operator.
-            event, first = journal.encode_lab_event(_now_ms(), 0 if last_event_id else back_ms)
+            event, first = journal.encode_lab_event(
+                _now_ms(), 0 if last_event_id else back_ms, restricted=restricted
+            )
             await _write(response, event)
         caught_up = False
+        written_at = time.monotonic()
         while not journal.closed:
-            batch = journal.read(first)
+            batch = journal.read(first, restricted=restricted)
             if batch is None or (caught_up and journal.age_ms(first, _now_ms()) > MAX_LAG_MS):
-                event, first = journal.encode_lab_event(_now_ms())
+                event, first = journal.encode_lab_event(_now_ms(), restricted=restricted)
                 await _write(response, event)
                 continue
             events, first = batch
             if events:
                 await _write(response, events)
+                written_at = time.monotonic()
                 continue
             caught_up = True
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(KEEP_ALIVE_S):
+                # Changes that a restricted viewer does not get must not put off its keep-alive.
+                async with asyncio.timeout(written_at + KEEP_ALIVE_S - time.monotonic()):
                     await journal.wait(first)
                     continue
             await _write(response, b": still here\n\n")
+            written_at = time.monotonic()
 
 
 async def _write(response: web.StreamResponse, data: bytes) -> None:

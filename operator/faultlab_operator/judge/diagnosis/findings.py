@@ -44,13 +44,6 @@ class Diagnosis:
     """The records of all containers, sorted by time."""
     errors: Sequence[LoggedError] = ()
     lead: Lead | None = None
-    redacted: bool = False
-
-    def redact(self) -> "Diagnosis":
-        """Returns a copy for a reader without the token, with no logs, responses, errors or lead."""
-        responses = ErrorResponses(withheld=self.responses.withheld)
-        has_private_text = bool(self.records or self.responses.responses)
-        return Diagnosis(self.containers, responses=responses, redacted=has_private_text)
 
 
 def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Diagnosis:

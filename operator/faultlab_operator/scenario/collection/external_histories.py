@@ -7,6 +7,8 @@ from typing import Final
 
 from faultlab.contract.load import LoadStatus
 from faultlab.history.events import HistoryError
+from faultlab_operator.children.load_token import derive_token
+from faultlab_operator.children.ownership import get_controller_uid
 from faultlab_operator.errors import MemberUnreachable, StorageError
 from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.members import LoadsHub
@@ -46,11 +48,13 @@ class HistoryWriters:
         """
         hub = self._services.loads
         for pod in pods:
-            status = (self._services.cache.get("Pod", self._namespace, pod) or {}).get("status") or {}
+            manifest = self._services.cache.get("Pod", self._namespace, pod) or {}
+            status = manifest.get("status") or {}
             if status.get("phase") in _ENDED:
                 self._ended.add(pod)
             elif status.get("podIP"):
-                hub.follow(self._namespace, make_hub_name(pod), status["podIP"], notify=False)
+                token = derive_token(self._services.key(), get_controller_uid(manifest) or "")
+                hub.follow(self._namespace, make_hub_name(pod), status["podIP"], token=token, notify=False)
                 if pod not in self._fast_polling:
                     self._fast_polling[pod] = contextlib.ExitStack()
                     self._fast_polling[pod].enter_context(hub.poll_fast(self._namespace, make_hub_name(pod)))

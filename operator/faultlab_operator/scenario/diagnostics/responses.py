@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from faultlab.contract.responses import MAX_SAMPLE_LENGTH, MAX_SAMPLES, ResponseSample
 from faultlab_operator.errors import MemberUnreachable
-from faultlab_operator.loads.pod import derive_token
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.diagnostics import ErrorResponse, ErrorResponses, WithheldReason, write_responses
 from faultlab_operator.runs.masking import RunMasker
@@ -31,11 +30,9 @@ async def fetch_samples(
     Their endpoints and errors are masked as in the history. Returns `unavailable` if the request fails, as
     with an older load.
     """
-    load = services.cache.get("LoadTest", namespace, name)
-    token = derive_token(services.key(), load["metadata"]["uid"]) if load else ""
     try:
         content = await services.loads.fetch_page(
-            namespace, name, "faultlab/responses", max_bytes=MAX_DOWNLOAD_BYTES, token=token
+            namespace, name, "faultlab/responses", max_bytes=MAX_DOWNLOAD_BYTES
         )
         samples = decode_stored(content, list[ResponseSample])[:MAX_SAMPLES]
     except (MemberUnreachable, msgspec.DecodeError) as error:

@@ -18,6 +18,7 @@ from faultlab_operator.children.common import (
     build_http_probe,
     build_selector_labels,
 )
+from faultlab_operator.children.load_token import build_token_variables
 from faultlab_operator.children.members import (
     build_data_claim,
     build_headless_service,
@@ -59,7 +60,7 @@ def build_labels(comparison: LockComparison, component: str) -> dict[str, str]:
 
 
 def build_server_children(
-    comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
+    comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS, token: str = ""
 ) -> list[Object]:
     """Returns the objects of a comparison's Service, guard, servers and dashboard, but not of its clients."""
     metadata = comparison.metadata
@@ -73,12 +74,12 @@ def build_server_children(
         service,
         *_build_guard(comparison, image, pulls),
         *(_build_servers(comparison, backend) for backend in comparison.spec.backends),
-        *_build_dashboard(comparison, image, pulls),
+        *_build_dashboard(comparison, image, pulls, token),
     ]
 
 
 def build_client_children(
-    comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
+    comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS, token: str = ""
 ) -> list[tuple[Object, Object]]:
     """Returns a ConfigMap and its Pod for each backend's clients, and for its holder.
 
@@ -93,6 +94,7 @@ def build_client_children(
             metadata = comparison.metadata
             config = _build_lockers_config(comparison, backend, role, pod)
             spec = _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard)
+            spec["containers"][0]["env"] = build_token_variables(token)
             spec["restartPolicy"] = "Always" if comparison.is_standing else "Never"
             config_map = build_config_map(f"{pod}-config", kind, metadata, labels, config)
             pod_metadata = build_child_metadata(pod, kind, metadata, labels)
@@ -151,7 +153,7 @@ def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) ->
     ]
 
 
-def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
+def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies, token: str) -> list[Object]:
     """Builds the ConfigMap and StatefulSet of Locust's dashboard. It writes no history, so it may restart."""
     metadata = comparison.metadata
     labels = build_labels(comparison, DASHBOARD)
@@ -165,6 +167,7 @@ def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies
         "image": image,
         "imagePullPolicy": pulls.for_image(image),
         "command": ["faultlab-node", "lock-dashboard", "--config", "/config/config.json"],
+        "env": build_token_variables(token),
         "ports": [
             {"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"},
             # The pod gets its DNS name only if it has one of the Service's named ports.

@@ -4,6 +4,7 @@ from typing import Final
 
 from faultlab_operator.children.apply import follow_pods
 from faultlab_operator.children.common import Object, compute_digest
+from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid, get_own_pod
 from faultlab_operator.children.reconciler import (
     WAITING_FOR_PREDECESSOR,
@@ -70,7 +71,9 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         self._follow(key, comparison, pods)
         self._follow_dashboard(key, comparison)
         settings = self._services.settings
-        clients = build_client_children(comparison, settings.image, settings.pull_policies)
+        clients = build_client_children(
+            comparison, settings.image, settings.pull_policies, self._derive_token(comparison)
+        )
         with block_on_refusal():
             children = await self._prepare_servers(key, comparison)
             children += [config_map for config_map, _ in clients]
@@ -81,6 +84,10 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
     async def _report_blocked(self, key: Key, comparison: LockComparison, blocked: Blocked) -> float:
         """Writes a status that says why the comparison is blocked, and returns the requeue delay."""
         return await self._write_status(key, comparison, self._get_pods(key, comparison), blocked.condition)
+
+    def _derive_token(self, comparison: LockComparison) -> str:
+        """Returns the token that the comparison's clients and dashboard demand, as a load does."""
+        return derive_token(self._services.key(), comparison.metadata.uid)
 
     def _get_pods(self, key: Key, comparison: LockComparison) -> Pods:
         """Returns each member's pod, or None if it is missing, is being deleted, or is somebody else's."""
@@ -95,7 +102,9 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         settings = self._services.settings
         backends = {f"{key.name}-{backend.name}": backend for backend in comparison.spec.backends}
         children: list[Object] = []
-        for child in build_server_children(comparison, settings.image, settings.pull_policies):
+        for child in build_server_children(
+            comparison, settings.image, settings.pull_policies, self._derive_token(comparison)
+        ):
             name = child["metadata"]["name"]
             if child["kind"] == "RaftCluster":
                 cluster = self._services.cache.get("RaftCluster", key.namespace, name)
@@ -164,7 +173,13 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         hub = self._services.loads
         pod = get_own_pod(self._services.cache, key.namespace, name, comparison.metadata.uid) or {}
         if address := (pod.get("status") or {}).get("podIP"):
-            hub.follow(key.namespace, make_hub_name(name), address, notify=False)
+            hub.follow(
+                key.namespace,
+                make_hub_name(name),
+                address,
+                token=self._derive_token(comparison),
+                notify=False,
+            )
         else:
             hub.forget(key.namespace, make_hub_name(name))
 

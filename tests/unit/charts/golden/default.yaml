@@ -229,7 +229,7 @@ rules:
     verbs: [get]
 ---
 # Source: faultlab/templates/operator-rbac.yaml
-# In its own namespace: the lock that makes it the only one, and the agents' key.
+# In its own namespace: the lock that makes it the only one, the agents' key and the pages' token.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -254,7 +254,7 @@ rules:
     verbs: [create]
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [faultlab-agent]
+    resourceNames: [faultlab-agent, faultlab-token]
     verbs: [get]
 ---
 # Source: faultlab/templates/agent-rbac.yaml

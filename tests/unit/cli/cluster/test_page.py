@@ -8,16 +8,16 @@ from unittest.mock import Mock
 import pytest
 import typer
 
-from faultlab.contract.web_ui import derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.page import get_page_url
 from faultlab_cli.commands.embedded import status, up
+from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.kube.shared_key import build_key_secret, extract_key_text
 
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
-SECRET = "/api/v1/namespaces/faultlab-system/secrets/faultlab-agent"
+SECRET = "/api/v1/namespaces/faultlab-system/secrets/faultlab-token"
 
 
 @pytest.fixture
@@ -34,17 +34,19 @@ def page(cluster: Cluster) -> str | None:
 
 
 def test_it_has_the_token_that_the_operator_expects(cluster: Cluster) -> None:
-    secret = build_key_secret({"name": "faultlab-agent"})
+    secret = build_key_secret({"name": "faultlab-token"})
     cluster.answers[SECRET] = secret
     key = extract_key_text(secret)
     assert key is not None
-    assert page(cluster) == f"http://localhost:8080/#token={derive_page_token(key)}"
-    assert derive_page_token(key) not in key
+    assert page(cluster) == f"http://localhost:8080/#token={key}"
 
 
-def test_who_may_not_read_the_key_gets_the_page_alone(cluster: Cluster) -> None:
+def test_an_account_that_may_not_read_the_token_learns_that_before_it_creates_anything(
+    cluster: Cluster,
+) -> None:
     cluster.answers[SECRET] = refusal(403, "Forbidden", "no")
-    assert page(cluster) == "http://localhost:8080/"
+    with pytest.raises(CliError, match="Secret faultlab-token"):
+        OperatorPod(cluster.kube()).await_ready(print)
 
 
 @pytest.mark.parametrize("reply", [None, {"type": "lab", "atMs": 1}, {"runs": []}])

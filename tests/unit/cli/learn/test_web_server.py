@@ -186,12 +186,15 @@ def test_the_browser_gets_the_token_through_a_private_file(
         (tmp_path / "snap").mkdir()
     monkeypatch.setattr(browser, "can_open_browser", lambda: True)
     monkeypatch.setattr(browser, "open_address", record)
+    at_exit = []
+    monkeypatch.setattr(browser.atexit, "register", at_exit.append)
     link = CliRunner().invoke(app, ["sandbox"]).stdout.splitlines()[0]
     other_link = CliRunner().invoke(app, ["sandbox", "--no-open"]).stdout.splitlines()[0]
 
     ((address, file, text, mode),) = opened
     assert (html.escape(link) in text, "token" in urlsplit(address).query, mode) == (True, False, 0o700)
     assert (file.parent.parent == tmp_path) == has_snaps
+    at_exit[-1]()
     assert not file.exists()
     assert urlsplit(link).query != urlsplit(other_link).query
 

@@ -198,7 +198,8 @@ def test_a_browser_is_not_given_the_token(tmp_path: Path, monkeypatch: pytest.Mo
     deadline = time.monotonic() + 20
     while not opened_url.exists() and time.monotonic() < deadline:
         time.sleep(0.02)
-    assert opened_url.read_text() == "http://127.0.0.1:8088/\n"
+    assert "secret" not in opened_url.read_text()
+    assert "#token=secret" in Path(opened_url.read_text().strip().removeprefix("file://")).read_text()
 
 
 def test_a_run_survives_the_operators_replacement(lab: Lab, tmp_path: Path) -> None:

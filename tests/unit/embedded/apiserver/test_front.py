@@ -1,4 +1,4 @@
-"""The world's pages: a short address for one pod's, and the list of all."""
+"""The world's pages: they lead to the front, and to no other pod."""
 
 from __future__ import annotations
 
@@ -60,8 +60,16 @@ async def test_other_sites_do_not_reach_it(api: Any, pages: TestClient[Any, Any]
         assert (await pages.get("/", headers=headers)).status == 403
 
 
-async def test_as_long_as_the_front_does_not_answer_there_is_the_list(pages: TestClient[Any, Any]) -> None:
-    for path in ("/", "/pods"):
-        answer = await pages.get(path)
-        assert (answer.status, "pods/p:8080/proxy/" in await answer.text()) == (200, True)
-    assert (await pages.get("/v1/lab")).status == 503
+async def test_no_other_pod_and_no_service_is_reached(
+    api: Any, pod: int, pages: TestClient[Any, Any]
+) -> None:
+    api.registry.create("namespaces", {"metadata": {"name": "private"}})
+    for namespace, name in (("default", "web"), ("private", "p")):
+        metadata = {"name": name, "namespace": namespace}
+        api.registry.create(
+            "pods", {"metadata": metadata, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+        )
+    api.node.reachable.update(("p", "web"))
+    assert (await pages.post(f"/api/v1/namespaces/default/pods/p:{pod}/proxy/")).status == 200
+    for target in ("default/pods/web", "private/pods/p", "default/services/p"):
+        assert (await pages.post(f"/api/v1/namespaces/{target}:{pod}/proxy/")).status == 403

@@ -469,10 +469,10 @@ def test_host_network_pod_lives_where_the_bridge_is(api: Any) -> None:
     assert text[2].startswith("python")
 
 
-def test_pages_reach_two_ports_from_local_pages_only(api: Any) -> None:
-    api.run("page", SERVER, container={"ports": [{"name": "web", "containerPort": 8080}]})
-    wait_until(lambda: api.phase("page") == "Running")
-    url = f"{api.info.pages_url}/api/v1/namespaces/default/pods/page"
+def test_pages_reach_the_front_from_local_pages_only(api: Any) -> None:
+    api.run("front", SERVER, container={"ports": [{"name": "web", "containerPort": 8080}]})
+    wait_until(lambda: api.phase("front") == "Running")
+    url = f"{api.info.pages_url}/api/v1/namespaces/default/pods/front"
 
     def status(address: str, method: str = "GET", **headers: str) -> int:
         request = urllib.request.Request(address, headers=headers, method=method)
@@ -488,22 +488,9 @@ def test_pages_reach_two_ports_from_local_pages_only(api: Any) -> None:
     forged = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "image"}
     assert status(f"{url}:8080/proxy/", **forged) == 403
     assert status(f"{url}:8080/proxy/", **{**forged, "Sec-Fetch-Dest": "document"}) == 200
-    assert status(f"{url}:7002/proxy/") == 403
     assert status(f"{url}:8080/proxy/", method="DELETE") == 405
     assert status(f"{api.info.pages_url}/api/v1/namespaces/default/secrets") == 404
     with urllib.request.urlopen(api.info.pages_url, timeout=MAX_WAIT_S) as answer:
         shown = answer.read().decode()
-    assert "/api/v1/namespaces/default/pods/page:8080/proxy/" in shown
-    assert "port 8080, web" in shown
-    api.delete("pods", "page", 0)
-
-
-def test_the_worlds_front_has_its_shortest_address(api: Any) -> None:
-    def shown() -> str:
-        with urllib.request.urlopen(f"{api.info.pages_url}/", timeout=MAX_WAIT_S) as answer:
-            return str(answer.read().decode())
-
-    assert "Pages of the embedded world" in shown()
-    api.run("front", SERVER, container={"ports": [{"containerPort": 8080}]})
-    wait_until(lambda: "Directory listing" in shown())
+    assert "Directory listing" in shown
     api.delete("pods", "front", 0)

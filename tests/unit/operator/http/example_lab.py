@@ -37,6 +37,7 @@ class ExampleLab:
         return [
             web.get(f"{PREFIX}/", self.file), web.get(f"{PREFIX}/assets/{{name}}", self.file),
             web.get(f"{PREFIX}/v1/lab", self.get_replay), web.get(f"{PREFIX}/v1/lab/stream", self.stream),
+            web.route("*", f"{PREFIX}/login", self.log_in),
             web.get(f"{PREFIX}/v1/lab/deeds", self.list_actions),
             web.post(f"{PREFIX}/v1/lab/deeds", self.perform_action),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/replay", self.get_replay),
@@ -122,8 +123,14 @@ class ExampleLab:
         ]
         return web.json_response({"deeds": actions})
 
+    async def log_in(self, request: web.Request) -> web.Response:
+        if request.method == "GET":
+            return web.Response(text="" if request.cookies else "Open the link with the token")
+        assert request.headers["X-Faultlab-Token"] == "secret"
+        return web.json_response({"key": "csrf", "next": ""}, headers={"Set-Cookie": "session=1"})
+
     async def perform_action(self, request: web.Request) -> web.Response:
-        if request.headers.get("X-Faultlab-Token") != "secret":
+        if request.headers.get("X-Faultlab-Token") != "csrf":
             return web.Response(status=403, text="no token")
         self.orders.append(await request.json())
         return web.json_response({"yaml": "kind: Example", "ids": ["one"]}, status=201)

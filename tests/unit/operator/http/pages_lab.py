@@ -14,6 +14,7 @@ from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.member import MemberEvent, RaftStatus
 from faultlab.contract.run import MemberView, RunSummary
+from faultlab.contract.web_ui import TOKEN_HEADER
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key, Settings, SystemClock
 from faultlab_operator.errors import MemberUnreachable
@@ -22,6 +23,8 @@ from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 
 NOW = datetime(2026, 6, 1, tzinfo=UTC)
+TOKEN = "0123456789abcdef"
+WITH_TOKEN = {TOKEN_HEADER: TOKEN}
 
 
 class FakeHub:
@@ -101,7 +104,6 @@ class Lab:
     store: RunStore
     unready: str | None = None
     hub: FakeHub = field(default_factory=FakeHub)
-    key: str = ""
 
     @property
     def cache(self) -> Cache:
@@ -156,20 +158,24 @@ def make_lab(data_dir: Path, **settings: Any) -> Lab:
         loads=hub,  # type: ignore[arg-type]
         http=None,  # type: ignore[arg-type]
         wake=lambda _key, _after: None,
+        key=lambda: "the agents' key",
+        token=lambda: TOKEN,
     )
     return Lab(services, RunStore(data_dir), hub=hub)
 
 
 @asynccontextmanager
-async def serving(lab: Lab) -> AsyncIterator[tuple[aiohttp.ClientSession, aiohttp.ClientSession]]:
-    """Serves the lab, and yields clients of the pages and of the loads' port.
+async def serving(
+    lab: Lab, headers: dict[str, str] = WITH_TOKEN
+) -> AsyncIterator[tuple[aiohttp.ClientSession, aiohttp.ClientSession]]:
+    """Serves the lab, and yields clients of the pages and of the loads' port, which send `headers`.
 
     Redirects are up to the test.
     """
-    pages = await start(lab.services, lab.store, lambda: lab.unready, lambda: lab.key)
+    pages = await start(lab.services, lab.store, lambda: lab.unready)
     async with (
-        aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}") as page,
-        aiohttp.ClientSession(f"http://127.0.0.1:{pages.locust_port}") as loads,
+        aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}", headers=headers) as page,
+        aiohttp.ClientSession(f"http://127.0.0.1:{pages.locust_port}", headers=headers) as loads,
     ):
         yield page, loads
     await pages.close()

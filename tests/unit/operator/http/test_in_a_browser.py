@@ -24,7 +24,7 @@ from faultlab_operator.report.comparison import JudgedRun
 
 from tests.support.comparison import render_comparison
 from tests.unit.operator.http.browser import CHROMIUM, Browser
-from tests.unit.operator.http.pages_lab import Lab
+from tests.unit.operator.http.pages_lab import TOKEN, WITH_TOKEN, Lab
 from tests.unit.operator.http.test_locust_proxy import put_load
 from tests.unit.operator.judge.sample import sample
 from tests.unit.workloads.load.fake_member import serving as serving_member
@@ -37,8 +37,10 @@ POD_ADDRESS = "127.77.4.1"
 
 
 @pytest_asyncio.fixture
-async def pages(lab: Lab) -> AsyncIterator[HttpServers]:
+async def pages(lab: Lab, chromium: Browser) -> AsyncIterator[HttpServers]:
     made = await start(lab.services, lab.store, lambda: None)
+    await chromium.open(f"http://127.0.0.1:{made.locust_port}/?all#token={TOKEN}")
+    assert await chromium.run("loggedIn")
     yield made
     await made.close()
 
@@ -166,7 +168,10 @@ async def _send_lab_events(url: str) -> None:
     system = System(now_ms, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", members=(Member("m-0"),))
     elected = Mark(now_ms, "LeaderElected", "m-0 was elected", of=system.id, member="m-0")
     update = LabUpdate((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/")
-    async with aiohttp.ClientSession() as http, http.post(url, data=msgspec.json.encode(update)) as answer:
+    async with (
+        aiohttp.ClientSession(headers=WITH_TOKEN) as http,
+        http.post(url, data=msgspec.json.encode(update)) as answer,
+    ):
         assert answer.status == 202
 
 

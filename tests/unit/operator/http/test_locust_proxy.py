@@ -59,7 +59,14 @@ class FakeLocust:
 
 
 def put_load(
-    lab: Lab, name: str, address: str | None, *, phase: str = "Running", owner: str = "", run: str = ""
+    lab: Lab,
+    name: str,
+    address: str | None,
+    *,
+    phase: str = "Running",
+    owner: str = "",
+    run: str = "",
+    spec: dict[str, Any] | None = None,
 ) -> None:
     """Adds a LoadTest with its pod. `run` is the uid of the Scenario that it belongs to."""
     uid = f"uid-of-{name}"
@@ -67,7 +74,7 @@ def put_load(
     own: dict[str, Any] = {"name": name, "uid": uid}
     if run:
         own |= {"labels": {SCENARIO: "failover"}, "ownerReferences": [{"uid": run, "controller": True}]}
-    spec = {"system": {"kind": "RaftCluster", "name": name}}
+    spec = {"system": {"kind": "RaftCluster", "name": name}} | (spec or {})
     lab.cache.put({"kind": "LoadTest", "metadata": metadata | own, "spec": spec})
     owners = [{"kind": "LoadTest", "name": name, "uid": owner or uid, "controller": True}]
     labels = {"app.kubernetes.io/component": "load", "app.kubernetes.io/managed-by": "faultlab"}
@@ -175,7 +182,8 @@ async def test_hop_headers_and_secrets_end_at_the_proxy(
     seen = pod.asked[0][2]
     assert seen["x-kept"] == "2"
     assert seen["host"] == f"{POD_ADDRESS}:{LOCUST_PORT}"
-    assert not {"x-hop", "te", "cookie", "authorization", "proxy-authorization"} & seen.keys()
+    assert not {"x-hop", "te", "cookie", "proxy-authorization"} & seen.keys()
+    assert "mine" not in seen["authorization"]
     assert answer.headers["X-Of-Locust"] == "yes"
     assert "Set-Cookie" not in answer.headers
     assert "Keep-Alive" not in answer.headers

@@ -60,7 +60,7 @@ async def test_no_route_serves_a_secret(page: aiohttp.ClientSession, lab: Lab) -
         assert f"errorRate of GET /?access_token={PLACEHOLDER}~2 during before" in run.meanings
 
         served = set()
-        for route in build_pages(lab.services, lab.store, lambda: None, str, None).router.routes():
+        for route in build_pages(lab.services, lab.store, lambda: None, None).router.routes():
             assert route.resource is not None
             path = route.resource.canonical.replace("{namespace}", "lab").replace("{name}", "run")
             if route.method != "GET" or "{" in path or path.startswith(("/v1/lab/stream", "/v1/course")):

@@ -1,5 +1,6 @@
 """`faultlab-load` as a process, and requests to its page."""
 
+import hashlib
 import json
 import os
 import subprocess
@@ -10,10 +11,14 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from faultlab.contract.load import TOKEN_DIGEST
+
 from tests.support.fork_server import ForkServer, Process
 from tests.support.platforms import require_linux
 from tests.support.polling import wait_until
 
+TOKEN = "the load's own token"
+TOKEN_VARIABLE = {TOKEN_DIGEST: hashlib.sha256(TOKEN.encode()).hexdigest()}
 MAIN = "from faultlab.load.main import main; main()"
 COMMAND = [sys.executable, "-c", MAIN]
 """Starts a new interpreter, in which the load is prepared before Locust is imported."""
@@ -45,8 +50,9 @@ def running(config: Path, port: int, *, new_interpreter: bool = False) -> Iterat
         process.wait(TIMEOUT_S)
 
 
-def fetch(url: str, method: str = "GET", data: bytes | None = None) -> bytes:
-    with urllib.request.urlopen(urllib.request.Request(url, data, method=method), timeout=30) as answer:
+def fetch(url: str, method: str = "GET", data: bytes | None = None, token: str = TOKEN) -> bytes:
+    request = urllib.request.Request(url, data, {"Authorization": f"Bearer {token}"}, method=method)
+    with urllib.request.urlopen(request, timeout=30) as answer:
         return bytes(answer.read())
 
 

@@ -1,6 +1,5 @@
 """The real process: Locust with its page, the lab's routes, and the history that it leaves."""
 
-import hashlib
 import json
 import os
 import signal
@@ -27,7 +26,16 @@ from tests.support.platforms import needs_linux
 from tests.support.polling import wait_until
 from tests.support.sentences import Fact, assert_mentions
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, serving, store
-from tests.unit.workloads.load.program import COMMAND, LOAD, TIMEOUT_S, fetch, running, wait_for_status
+from tests.unit.workloads.load.program import (
+    COMMAND,
+    LOAD,
+    TIMEOUT_S,
+    TOKEN,
+    TOKEN_VARIABLE,
+    fetch,
+    running,
+    wait_for_status,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -103,16 +111,21 @@ def test_a_run_offers_its_rate_to_every_member_and_leaves_a_complete_history(
     assert len(first.commands) + len(second.commands) == kinds["invoke"]
 
 
+_GUARDED = [
+    *(("GET", path) for path in ("", "stats/requests", "logs", "faultlab/history", "faultlab/timeline")),
+    *(("POST", path) for path in ("stop", "swarm", "faultlab/finish", "faultlab/offer", "faultlab/lab")),
+]
+
+
 @needs_linux
 @pytest.mark.parametrize("workers", [1, 2])
-def test_a_load_moves_to_a_members_new_address_only_with_the_token(
+def test_a_load_answers_and_moves_to_a_members_new_address_only_with_the_token(
     tmp_path: Path, workers: int, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def relocate(address: str | None, token: str = "right", pod: str = "m-0") -> None:
-        body, headers = json.dumps({pod: address}).encode(), {"Authorization": f"Bearer {token}"}
-        urllib.request.urlopen(urllib.request.Request(f"{base}/faultlab/addresses", body, headers)).close()
+    def relocate(address: str | None, token: str = TOKEN, pod: str = "m-0") -> None:
+        fetch(f"{base}/faultlab/addresses", "POST", json.dumps({pod: address}).encode(), token)
 
-    monkeypatch.setenv(TOKEN_DIGEST, hashlib.sha256(b"right").hexdigest())
+    monkeypatch.setenv(TOKEN_DIGEST, TOKEN_VARIABLE[TOKEN_DIGEST])
     answer = _slow_store()
     with serving(answer) as old, serving(answer, "127.0.0.2", old.port) as new:
         config = _config(tmp_path, [old], workers=workers, sessions=False, retries=False)
@@ -121,6 +134,10 @@ def test_a_load_moves_to_a_members_new_address_only_with_the_token(
             for refusal, *request in (("403", "127.0.0.2", "wrong"), ("400", "a-name")):
                 with pytest.raises(urllib.error.HTTPError, match=refusal):
                     relocate(*request)
+            for method, path in _GUARDED:
+                with pytest.raises(urllib.error.HTTPError, match="403"):
+                    fetch(f"{base}/{path}", method, token="")
+            assert json.loads(fetch(f"{base}/faultlab/status", token=""))["phase"] == "running"
             relocate("127.0.0.2")
             old.answer = lambda _: None
             wait_for_status(base, lambda _: len(new.commands) > 100)
@@ -134,13 +151,11 @@ def test_a_load_moves_to_a_members_new_address_only_with_the_token(
 
 
 def test_a_load_accepts_only_a_members_own_host_name_and_learns_of_its_removal(
-    tmp_path: Path, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, unused_tcp_port: int
 ) -> None:
     def relocate(addresses: dict[str, str | None]) -> None:
-        body, headers = json.dumps(addresses).encode(), {"Authorization": "Bearer right"}
-        urllib.request.urlopen(urllib.request.Request(f"{base}/faultlab/addresses", body, headers)).close()
+        fetch(f"{base}/faultlab/addresses", "POST", json.dumps(addresses).encode())
 
-    monkeypatch.setenv(TOKEN_DIGEST, hashlib.sha256(b"right").hexdigest())
     with serving(_slow_store()) as member:
         members = [{"name": name, "host": "localhost", "clientPort": member.port} for name in ("m-0", "m-1")]
         with running(_config(tmp_path, [], members=members, sessions=False), unused_tcp_port) as base:

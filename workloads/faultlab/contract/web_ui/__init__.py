@@ -15,8 +15,10 @@ milliseconds since 1970 (UTC). `id` of a system, load or fault is `KIND/NAMESPAC
   run broke, the operations that show it.
 - `GET v1/runs/UID/differences?from=UID`: `Differences`: in which settings a past run differs from another.
 - `GET v1/lab/deeds`: `{"deeds": [Action, ...]}`, all actions. `POST v1/lab/deeds` with an `Order` as
-  JSON and the header `X-Faultlab-Token` does it, and answers `Done` (201). The token follows `#token=` in the
-  link that `faultlab up` prints. 403 without it; 4xx come with a sentence as plain text.
+  JSON does it, and answers `Done` (201). 4xx come with a sentence as plain text.
+
+Without `TOKEN_HEADER`, the lab and its stream have only the lab's own systems, and past runs and actions
+are refused with 403.
 
 One rule gives the lab's state at any time: `lab` replaces everything; `system`, `load`, `fault`,
 `run`, `spread` and `holds` replace the one of the same `type` and `id`, whole; `gone` takes all away that has
@@ -24,8 +26,6 @@ its `id`. `tick` and `mark` are no state but points on the time axis. What is No
 JSON, and so is what has its default.
 """
 
-import hashlib
-import hmac
 from typing import Any, Literal, TypeAlias, TypeVar
 
 import msgspec
@@ -46,16 +46,12 @@ from faultlab.contract.web_ui.drawing import Drawing
 T = TypeVar("T")
 
 TOKEN_HEADER = "X-Faultlab-Token"
-"""Required on every mutating request."""
+"""The header in which programs send the lab's token."""
+TOKEN_SECRET = "faultlab-token"
+"""The Secret whose `key` is the token. The operator creates it in its own namespace."""
 
 TICK_MS = 250
 """How much time one `Tick` covers."""
-
-
-def derive_page_token(agent_key: str) -> str:
-    """Derives the page's token from the key in the Secret `faultlab-agent`. The token is not stored and does
-    not reveal the key. Anyone who can read the Secret can already do more than the page."""
-    return hmac.new(agent_key.encode(), b"the lab's page", hashlib.sha256).hexdigest()[:32]
 
 
 def serialized_default(default: T) -> T:

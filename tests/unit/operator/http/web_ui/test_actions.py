@@ -12,7 +12,7 @@ import pytest_asyncio
 import yaml
 
 from faultlab.contract.labels import CHAOS
-from faultlab.contract.web_ui import TOKEN_HEADER, ActionList, Done, derive_page_token
+from faultlab.contract.web_ui import TOKEN_HEADER, ActionList, Done
 from faultlab.contract.web_ui import Lab as Observed
 from faultlab_operator.errors import LeadershipLost, Refused
 from faultlab_operator.faults import FAULTS
@@ -20,9 +20,8 @@ from faultlab_operator.http.server import start
 
 from tests.support.polling import until
 from tests.support.sentences import assert_mentions
-from tests.unit.operator.http.pages_lab import Lab, make_lab
+from tests.unit.operator.http.pages_lab import WITH_TOKEN, Lab, make_lab
 
-KEY = "the agents' key, long enough"
 PATH = "/v1/lab/deeds"
 
 
@@ -78,10 +77,8 @@ def lab(tmp_path: Path, kube: FakeKube) -> Lab:
 
 @pytest_asyncio.fixture
 async def page(lab: Lab) -> AsyncIterator[aiohttp.ClientSession]:
-    pages = await start(lab.services, lab.store, lambda: None, lambda: KEY)
-    async with aiohttp.ClientSession(
-        f"http://127.0.0.1:{pages.port}", headers={TOKEN_HEADER: derive_page_token(KEY)}
-    ) as session:
+    pages = await start(lab.services, lab.store, lambda: None)
+    async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}", headers=WITH_TOKEN) as session:
         yield session
     await pages.close()
 
@@ -124,14 +121,8 @@ async def test_an_edge_is_cut_in_its_direction(page: aiohttp.ClientSession, kube
     }  # fmt: skip
 
 
-@pytest.mark.parametrize(
-    "token", ["", "x", derive_page_token("another key"), derive_page_token(KEY)[:-1], "é"]
-)
-async def test_nothing_is_done_without_the_token(
-    page: aiohttp.ClientSession, kube: FakeKube, token: str
-) -> None:
-    status, reply = await refusal(page, PAUSE, **{TOKEN_HEADER: token})
-    assert (status, "faultlab status" in reply) == (403, True)
+async def test_nothing_is_done_without_the_token(page: aiohttp.ClientSession, kube: FakeKube) -> None:
+    assert (await refusal(page, PAUSE, **{TOKEN_HEADER: ""}))[0] == 403
     assert not kube.created
 
 
@@ -143,14 +134,6 @@ async def test_nothing_is_done_for_other_sites_even_with_it(
     answer = await page.options(PATH, headers={"Origin": "http://evil.example"})
     assert "Access-Control-Allow-Origin" not in answer.headers
     assert not kube.created
-
-
-async def test_before_the_key_is_known_nothing_can_be_done(lab: Lab) -> None:
-    pages = await start(lab.services, lab.store, lambda: None)
-    async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}") as page:
-        for token in ("", derive_page_token("")):
-            assert (await refusal(page, PAUSE, **{TOKEN_HEADER: token}))[0] == 503
-    await pages.close()
 
 
 @pytest.mark.parametrize(
@@ -222,8 +205,8 @@ async def test_a_scenario_goes_where_the_operator_serves(lab: Lab) -> None:
     settings = replace(lab.services.settings, watch_namespaces=("served",))
     lab.services = replace(lab.services, settings=settings)
     lab.cache.put({"kind": "Namespace", "metadata": {"name": "served", "labels": {CHAOS: "enabled"}}})
-    pages = await start(lab.services, lab.store, lambda: None, lambda: KEY)
-    headers = {TOKEN_HEADER: derive_page_token(KEY)}
+    pages = await start(lab.services, lab.store, lambda: None)
+    headers = WITH_TOKEN
     async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}", headers=headers) as page:
         await done(page, deed="run", scenario="short")
     await pages.close()

@@ -36,7 +36,7 @@ class StagedRuns:
     judged: bool = False
 
     async def start(self, request: web.Request) -> web.Response:
-        if request.headers.get(TOKEN_HEADER) != "secret":
+        if request.headers.get(TOKEN_HEADER) != "csrf":
             raise web.HTTPForbidden(text="no token\n")
         self.started.append(dict(pair.split("=") for pair in request.query.getall("set")))
         return web.json_response({"uid": str(len(self.started) - 1)}, status=201)

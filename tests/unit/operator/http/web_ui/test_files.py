@@ -14,12 +14,9 @@ from faultlab_operator.http.web_ui.files import PageFiles
 
 @pytest_asyncio.fixture
 async def page(tmp_path: Path) -> AsyncIterator[TestClient[Any, Any]]:
-    async def runs(_request: web.Request) -> web.Response:
-        return web.Response(text="the runs")
-
     (tmp_path / "secret.js").write_text("no")
     app = web.Application()
-    app.add_routes(PageFiles(runs, tmp_path / "page").routes())
+    app.add_routes(PageFiles(tmp_path / "page").routes())
     async with TestClient(TestServer(app)) as client:
         yield client
 
@@ -31,11 +28,6 @@ def built(tmp_path: Path) -> None:
     (tmp_path / "page" / "assets" / "index-a1b2.js").write_text("1")
 
 
-async def test_until_it_is_built_there_is_the_list_of_runs(page: TestClient[Any, Any]) -> None:
-    for path in ("/", "/runs"):
-        assert await (await page.get(path)).text() == "the runs"
-
-
 @pytest.mark.usefixtures("built")
 async def test_it_may_load_what_is_its_own_and_nothing_else(page: TestClient[Any, Any]) -> None:
     answer = await page.get("/")
@@ -44,7 +36,6 @@ async def test_it_may_load_what_is_its_own_and_nothing_else(page: TestClient[Any
     assert "default-src 'none'" in policy
     assert "unsafe" not in policy
     assert "http" not in policy
-    assert await (await page.get("/runs")).text() == "the runs"
 
 
 @pytest.mark.usefixtures("built")

@@ -7,7 +7,20 @@ import msgspec
 import pytest
 
 from faultlab.contract.load import LoadStatus, LoadWindow
-from faultlab.contract.web_ui import Change, Gone, Lab, Spread, System, Tick
+from faultlab.contract.web_ui import (
+    Change,
+    Fault,
+    Gone,
+    Lab,
+    Load,
+    LogEnds,
+    Mark,
+    Run,
+    Slice,
+    Spread,
+    System,
+    Tick,
+)
 from faultlab_operator.common.times import format_time
 from faultlab_operator.http.web_ui.journal import READ_BATCH_BYTES, Journal
 from faultlab_operator.replay.throughput import Throughput
@@ -35,6 +48,34 @@ def events(data: bytes) -> dict[str, Change]:
 @pytest.fixture
 def journal() -> Journal:
     return Journal("life", "embedded")
+
+
+def test_a_reader_without_the_token_gets_only_what_concerns_the_labs_own_systems(journal: Journal) -> None:
+    def describe(kind: str, name: str) -> list[Change]:
+        id_ = f"{kind}/lab/{name}"
+        return [
+            System(1, id_, kind, "lab", name),
+            Load(1, f"LoadTest/lab/{name}", id_),
+            Fault(1, f"ProcessFault/lab/{name}", "ProcessFault", system=id_),
+            Run(1, f"uid-{name}", "lab", name, systems=("RaftCluster/lab/demo", id_)),
+            Mark(1, "Started", name, of=id_),
+            Mark(1, "Warning", name, of=f"uid-{name}"),
+            Tick(1, logs={id_: {name: LogEnds(1)}}),
+            Gone(1, f"ProcessFault/lab/{name}"),
+        ]
+
+    own = describe("RaftCluster", "demo")
+    by_labels = Fault(1, "PodFault/lab/mine", "PodFault")
+    both = Tick(2, loads={"LoadTest/lab/demo": Slice(1), "LoadTest/lab/mine": Slice(2)})
+    changes = [*own, *describe("ExistingSystem", "mine"), by_labels, both]
+    for change in changes:
+        journal.add(change, 1)
+    assert list(events(journal.read(1)[0]).values()) == changes
+    shown = events(journal.read(1, restricted=True)[0])
+    assert list(shown.values()) == [*own, Tick(2, loads={"LoadTest/lab/demo": Slice(1)})]
+    for back_ms in (0, 5):
+        lab, _ = journal.encode_lab(10, back_ms, restricted=True)
+        assert (b"demo" in lab, b"mine" in lab) == (True, False)
 
 
 def test_the_last_of_each_counts_and_what_is_gone_is_gone(journal: Journal) -> None:

@@ -12,7 +12,6 @@ import pytest
 import pytest_asyncio
 
 from faultlab.contract.labels import CHAOS
-from faultlab.contract.web_ui import TOKEN_HEADER, derive_page_token
 from faultlab.course import catalogue, play, recordings
 from faultlab.course.experiments import run_experiment
 from faultlab.course.run import Run
@@ -23,10 +22,8 @@ from faultlab_operator.http.web_ui import child, lessons
 from faultlab_operator.http.web_ui.lessons import MAX_PAIR_BYTES
 
 from tests.unit.operator.course.stored_example import LESSON, write_run
-from tests.unit.operator.http.pages_lab import Lab, make_lab, scenario
+from tests.unit.operator.http.pages_lab import WITH_TOKEN, Lab, make_lab, scenario
 
-KEY = "the agents' key, long enough"
-TOKEN = {TOKEN_HEADER: derive_page_token(KEY)}
 PATH = f"/v1/course/{LESSON}"
 SCENARIO = "postgres-async-failover"
 
@@ -63,8 +60,8 @@ def lab(tmp_path: Path, kube: FakeKube, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
 @pytest_asyncio.fixture
 async def page(lab: Lab) -> AsyncIterator[aiohttp.ClientSession]:
-    pages = await start(lab.services, lab.store, lambda: None, lambda: KEY)
-    async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}") as session:
+    pages = await start(lab.services, lab.store, lambda: None)
+    async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}", headers=WITH_TOKEN) as session:
         yield session
     await pages.close()
 
@@ -139,9 +136,9 @@ async def test_only_the_token_starts_a_lessons_scenario_with_its_settings(
     page: aiohttp.ClientSession, kube: FakeKube
 ) -> None:
     path = f"{PATH}/live?set=replication=quorum"
-    assert (await page.post(path)).status == 403
+    assert (await page.post(path, headers=dict.fromkeys(WITH_TOKEN, ""))).status == 403
     assert not kube.scenario
-    answer = await page.post(path, headers=TOKEN)
+    answer = await page.post(path)
     assert (answer.status, await answer.json()) == (201, {"uid": "new"})
     created = await kube.get()
     assert (created["metadata"]["name"], created["metadata"]["namespace"]) == (SCENARIO, "lab")
@@ -150,13 +147,13 @@ async def test_only_the_token_starts_a_lessons_scenario_with_its_settings(
 
 async def test_a_scenario_under_way_is_not_replaced(page: aiohttp.ClientSession, lab: Lab) -> None:
     lab.cache.put(scenario(SCENARIO, "old", "Fault"))
-    assert (await page.post(f"{PATH}/live", headers=TOKEN)).status == 409
+    assert (await page.post(f"{PATH}/live")).status == 409
 
 
 async def test_a_run_is_followed_until_it_can_have_no_verdict(
     page: aiohttp.ClientSession, kube: FakeKube
 ) -> None:
-    await page.post(f"{PATH}/live", headers=TOKEN)
+    await page.post(f"{PATH}/live")
     path = f"{PATH}/live/new"
     assert (await got(page, path, 202))["phase"] == "Pending"
     (await kube.get())["status"] = {"phase": "Done", "reasons": ["no node has room"]}

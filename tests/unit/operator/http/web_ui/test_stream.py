@@ -385,6 +385,7 @@ async def test_a_viewer_that_is_too_slow_gets_the_lab_instead_of_all_that_it_mis
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(stream, "MAX_LAG_MS", 50)
+    monkeypatch.setattr(stream, "get_refusal", lambda _: "")
     journal, app = Journal("life", ""), web.Application()
     app.add_routes(stream.LabStream(journal, Nobody()).routes())  # type: ignore[arg-type]
     async with TestClient(TestServer(app)) as client:

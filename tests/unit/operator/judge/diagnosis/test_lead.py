@@ -200,7 +200,6 @@ def test_diagnostics_stay_text_and_stay_out_of_public_files(tmp_path: Path) -> N
     for marker, source in (("LOGMARK", "logs.json"), ("BODYMARK", "responses.json")):
         quoting = {path.name for path in tmp_path.iterdir() if marker in path.read_text()}
         assert quoting == {source, "lead.json", "report.html"}
-    assert "faultlab report shop -n faultlab" in (tmp_path / "report-public.html").read_text()
 
     (tmp_path / "lead.json").write_text("{")
     assert "lead.json is unreadable" in render_screen(tmp_path, verdict)
@@ -211,7 +210,7 @@ def test_withheld_logs_and_terminations_are_explained(tmp_path: Path) -> None:
     oom = Termination(START + 12 * S, "web-0", "app", cause="oomKilled", exit_code=137, signal=9)
     write_containers(tmp_path, Containers((killed, oom), (WithheldLogs("noConsent", ("web-0",)),)))
     screen = render_screen(tmp_path, judge(tmp_path, []))
-    for output in (screen, (tmp_path / "report-public.html").read_text()):
+    for output in (screen, (tmp_path / "report.html").read_text()):
         assert_mentions(output, "memory", "exit code 137", "SIGKILL")
         assert "faultlab.dev/diagnostics=enabled" in output
 

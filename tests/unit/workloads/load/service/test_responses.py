@@ -1,6 +1,5 @@
 """The samples of error responses that a load keeps."""
 
-import hashlib
 import json
 import urllib.error
 import urllib.request
@@ -13,7 +12,7 @@ from faultlab.contract.responses import MAX_SAMPLE_LENGTH
 from faultlab.load.service.responses import MAX_BODY_BYTES, MAX_ENDPOINTS_PER_ERROR, Body, ResponseSampler
 
 from tests.support.polling import wait_until
-from tests.unit.workloads.load.program import fetch, running
+from tests.unit.workloads.load.program import TOKEN_VARIABLE, fetch, running
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
@@ -43,7 +42,7 @@ USERS = """
 def test_the_load_serves_one_body_of_each_kind_for_its_token(
     tmp_path: Path, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch, workers: int, enabled: bool
 ) -> None:
-    monkeypatch.setenv(TOKEN_DIGEST, hashlib.sha256(b"token").hexdigest())
+    monkeypatch.setenv(TOKEN_DIGEST, TOKEN_VARIABLE[TOKEN_DIGEST])
     with serving() as service:
         config = _config(
             tmp_path, service.server_port, USERS, workers=workers, heldBack=True, responseBodies=enabled
@@ -53,11 +52,9 @@ def test_the_load_serves_one_body_of_each_kind_for_its_token(
             assert "sold out" not in repr(_requests(base))
             url = f"{base}/faultlab/responses"
             with pytest.raises(urllib.error.HTTPError, match="403") as refusal:
-                fetch(url)
+                fetch(url, token="")
             refusal.value.close()
-            request = urllib.request.Request(url, headers={"Authorization": "Bearer token"})
-            with urllib.request.urlopen(request, timeout=30) as response:
-                samples = json.load(response)
+            samples = json.loads(fetch(url))
     expected = [
         (f"GET {user} {kind}", "sold out password=__MASKED__")
         for user in ("Fast", "Plain")

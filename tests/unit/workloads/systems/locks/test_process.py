@@ -5,7 +5,6 @@ import re
 import signal
 import sys
 import time
-import urllib.request
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -13,6 +12,7 @@ import msgspec
 import pytest
 
 from faultlab.contract.group import GroupConfig, GroupMember
+from faultlab.contract.load import TOKEN_DIGEST
 from faultlab.contract.locks import LockersConfig
 from faultlab.history.events import Event
 from faultlab.history.operations import pair_events
@@ -21,17 +21,15 @@ from faultlab.systems.locks.clients.process import LockClientsProcess
 
 from tests.support.platforms import needs_linux
 from tests.support.polling import MAX_WAIT_S, wait_until
+from tests.unit.workloads.load.program import TOKEN, TOKEN_VARIABLE, fetch
 from tests.unit.workloads.locks.servers import free_port, redis, started
 
 pytestmark = needs_linux
 BIN = Path(sys.executable).parent
 
 
-def asked(port: int, path: str, method: str = "GET") -> bytes:
-    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", method=method)
-    with urllib.request.urlopen(request, timeout=30) as answer:
-        body: bytes = answer.read()
-        return body
+def asked(port: int, path: str, method: str = "GET", token: str = TOKEN) -> bytes:
+    return fetch(f"http://127.0.0.1:{port}{path}", method, token=token)
 
 
 def holders(page: int) -> set[int]:
@@ -40,7 +38,10 @@ def holders(page: int) -> set[int]:
 
 
 @pytest.mark.slow
-def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
+def test_clients_share_a_lock_and_write_down_every_hold(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(TOKEN_DIGEST, TOKEN_VARIABLE[TOKEN_DIGEST])
     store, client, peer, admin, own, page = (free_port() for _ in range(6))
     member = GroupMember("guard-0", "127.0.0.1", client, peer, admin, role="guard")
     (tmp_path / "guard.json").write_bytes(
@@ -75,6 +76,9 @@ def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
             caught = re.search(r"SigCgt:\s+(\w+)", Path(f"/proc/{process.pid}/status").read_text())
             assert caught is not None
             assert not int(caught[1], 16) & 1 << signal.SIGWINCH - 1
+            with pytest.raises(OSError, match="403") as refusal:
+                asked(page, "/faultlab/finish", "POST", token="")
+            refusal.value.close()
             asked(page, "/faultlab/finish", "POST")
             wait_until(lambda: json.loads(asked(page, "/faultlab/status"))["phase"] == "finished")
             history = [

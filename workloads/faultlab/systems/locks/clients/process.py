@@ -17,7 +17,7 @@ import msgspec
 
 from faultlab import __version__
 from faultlab.contract.addresses import listen_host
-from faultlab.contract.load import LoadStatus
+from faultlab.contract.load import REFUSAL, LoadStatus, may_serve
 from faultlab.contract.locks import Holding, LockersConfig, LockersStatus
 from faultlab.contract.member import MemberEvent
 from faultlab.locks import LockError, locker
@@ -33,6 +33,7 @@ from faultlab.systems.locks.clients.reporter import DashboardConnection, Reporte
 # aiohttp and Locust are imported where they are used, to save start-up time.
 if TYPE_CHECKING:
     from aiohttp import web
+    from aiohttp.typedefs import Handler
     from locust import User
 
     from faultlab.runtime.admin import Action, AdminServer
@@ -211,7 +212,13 @@ class LockClientsProcess:
         """
         from aiohttp import web
 
-        app = web.Application()
+        @web.middleware
+        async def require_token(request: web.Request, handler: "Handler") -> web.StreamResponse:
+            if not may_serve(request.path, request.headers.get("Authorization", "")):
+                raise web.HTTPForbidden(text=REFUSAL)
+            return await handler(request)
+
+        app = web.Application(middlewares=[require_token])
         app.router.add_get("/faultlab/status", self._load_status)
         app.router.add_post("/faultlab/finish", self._finish)
         app.router.add_get("/faultlab/history", self._handle_history)
