@@ -19,6 +19,7 @@ spec:
   load:
     system: {kind: RaftCluster, name: demo}
     users: 45
+    mix: {read: 50, write: 50}
     arrival: {mode: constantRate, operationsPerSecond: 130}
   warmUp: {duration: 4s}
   timeline:

@@ -19,6 +19,7 @@ spec:
   load:
     system: {kind: RaftCluster, name: demo}
     users: 20
+    mix: {read: 50, write: 50}
     keys: {count: 200}
   warmUp: {duration: 3s}
   timeline:

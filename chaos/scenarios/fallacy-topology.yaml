@@ -19,6 +19,7 @@ spec:
   load:
     system: {kind: ShardedStore, name: demo}
     users: 10
+    mix: {read: 50, write: 50}
     arrival: {mode: constantRate, operationsPerSecond: 100}
     keys: {count: 200}
     fixedMap: true

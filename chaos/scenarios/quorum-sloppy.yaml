@@ -20,6 +20,7 @@ spec:
   load:
     system: {kind: QuorumStore, name: demo}
     users: 15
+    mix: {read: 50, write: 50}
     arrival: {mode: constantRate, operationsPerSecond: 200}
     keys: {count: 200}
   warmUp: {duration: 3s, minimumOperationsPerSecond: 50}

@@ -22,6 +22,7 @@ spec:
   load:
     system: {kind: RaftCluster, name: demo}
     users: 9
+    mix: {read: 50, write: 50}
     arrival: {mode: constantRate, operationsPerSecond: 200}
     operationTimeout: 1s
   warmUp: {duration: 2s, minimumOperationsPerSecond: 50}

@@ -37,6 +37,7 @@ SHORT = {
             "system": {"kind": "RaftCluster", "name": "demo"},
             "users": 9,
             "arrival": {"mode": "constantRate", "operationsPerSecond": 200},
+            "mix": {"read": 50, "write": 50},
             "keys": {"count": 2},
             "operationTimeout": "200ms",
         },

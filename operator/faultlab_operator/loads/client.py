@@ -115,7 +115,7 @@ class Client(Model):
 
 
 _DEFAULT_MIX: Final = {"read": 50, "write": 50}
-"""The mix that the API server fills in if the spec has none."""
+"""What an empty mix becomes, and what the API server has stored for a missing one up to 0.6.0."""
 
 
 def resolve_weights(workload: str, mix: Mapping[str, int | None]) -> dict[str, int] | None:
@@ -159,7 +159,8 @@ CLIENT_RULES: Final = (
         "client: leave them out",
     ),
     Rule(
-        " && ".join(
+        "!has(self.mix) || "
+        + " && ".join(
             f"(!has(self.mix.{f}) || (has(self.workload) && self.workload == '{workload}'))"
             for f, workload in _CLIENT_ONLY_OPERATIONS.items()
         )

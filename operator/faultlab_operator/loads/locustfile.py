@@ -185,7 +185,7 @@ LOCUSTFILE_RULES: Final = (
     ),
     _forbid_with_locustfile(
         "mix",
-        "self.mix.read == 50 && self.mix.write == 50 && "
+        "!has(self.mix) || self.mix.read == 50 && self.mix.write == 50 && "
         f"self.mix.{' + self.mix.'.join(_OTHER_OPERATIONS)} == 0",
         "the weights of a locustfile's tasks are its mix",
     ),

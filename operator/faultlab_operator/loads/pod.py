@@ -66,6 +66,7 @@ FILES_FOLDER: Final = "/etc/faultlab/files"
 FILES_KEY: Final = "files.json"
 HISTORY_VOLUME_GIB: Final = 8
 TERMINATION_GRACE_S: Final = 5
+PROTOCOLS_WITH_LISTS: Final = ("faultlab", "sharded", "redis", "redis-cluster", "postgres")
 PROTOCOL_WITH_SESSIONS: Final = "faultlab"
 """The protocol of stores that apply a write once, however often it is sent."""
 COPY_KEY_PREFIX: Final = "env."
@@ -173,7 +174,7 @@ def convert_client(load: LoadTest, code: Locustfile | None) -> OwnClient | None:
     return OwnClient(
         code,
         spec.workload,
-        resolve_weights(spec.workload, spec.mix.model_dump()),
+        resolve_weights(spec.workload, spec.mix.model_dump()) if spec.mix else None,
         setup_timeout_ms=round(spec.client.setup_timeout.ms),
         final_read_timeout_ms=round(spec.client.final_read_timeout.ms),
     )
@@ -203,7 +204,7 @@ def build_load_config(
         users=spec.users,
         workers=spec.workers,
         arrival=convert_arrival(load),
-        mix=Mix() if spec.client else Mix(**spec.mix.model_dump(exclude_none=True)),
+        mix=_choose_mix(load, speaks),
         keys=convert_keys(load),
         operation_timeout_ms=round(spec.operation_timeout.ms),
         retries=spec.retries,
@@ -234,6 +235,20 @@ def build_load_config(
         follows_members=True if FOLLOW_MEMBERS in load.metadata.annotations else msgspec.UNSET,
         response_bodies=False if NO_RESPONSE_BODIES in load.metadata.annotations else msgspec.UNSET,
     )
+
+
+def _choose_mix(load: LoadTest, speaks: str) -> Mix:
+    """Returns the mix of the lab's own clients. By default it appends, because a write can hide a loss.
+
+    Lists would fill the store under a load that never ends, and they have neither hot keys nor padding.
+    """
+    spec = load.spec
+    if spec.client:
+        return Mix()
+    has_plain_keys = spec.keys == type(spec.keys)(count=spec.keys.count)
+    if spec.mix is None and spec.record and has_plain_keys and speaks in PROTOCOLS_WITH_LISTS:
+        return Mix(read=50, write=0, append=50)
+    return Mix(**spec.weights)
 
 
 def _choose_key_prefix(load: LoadTest, restarts: int) -> str:

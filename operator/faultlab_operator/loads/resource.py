@@ -340,7 +340,12 @@ class LoadTestSpec(Model):
     )
     workers: int = Field(default=1, ge=1, le=16, description="Processes that share the users and the rate.")
     arrival: Arrival = Field(default_factory=Arrival)
-    mix: Mix = Field(default_factory=Mix)
+    mix: Mix | None = Field(
+        default=None,
+        description="Relative weights of the operations. When left out, half are reads. The others are "
+        "appends, which overwrite nothing, if the store has lists, the load is recorded, and `keys` sets no "
+        "more than `count`. Otherwise they are writes.",
+    )
     keys: Keys = Field(default_factory=Keys)
     transactions: Transactions | None = None
     roam: bool = Field(
@@ -451,7 +456,7 @@ class LoadTestSpec(Model):
     @property
     def weights(self) -> dict[str, int]:
         """The weights of the operations, from the mix or else from the workload."""
-        mix = self.mix.model_dump(exclude_none=True)
+        mix = (self.mix or Mix()).model_dump(exclude_none=True)
         if self.workload is None:
             return mix
         return resolve_weights(self.workload, mix) or dict(CLIENT_WORKLOADS[self.workload].weights)
@@ -557,7 +562,7 @@ class LoadTest(Resource):
         _freeze_after_start("client", optional=True),
         _freeze_after_start("workload", optional=True),
         _freeze_after_start("workers"),
-        _freeze_after_start("mix"),
+        _freeze_after_start("mix", optional=True),
         _freeze_after_start("keys"),
         _freeze_after_start("transactions", optional=True),
         _freeze_after_start("roam"),

@@ -64,7 +64,7 @@ _OTHER_OPERATIONS: Final = (
 TRANSACTION_RULES: Final = (
     Rule(
         (
-            "!has(self.transactions) || (self.mix.txn > 0 && "
+            "!has(self.transactions) || (has(self.mix) && self.mix.txn > 0 && "
             f"self.mix.{' + self.mix.'.join(_OTHER_OPERATIONS)} "
             "== 0)"
         ),

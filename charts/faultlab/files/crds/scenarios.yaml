@@ -566,8 +566,9 @@ spec:
                     default:
                       mode: closedLoop
                   mix:
-                    description: Relative weights of the operations. Reads are spread over the types of
-                      keys that are written.
+                    description: Relative weights of the operations. When left out, half are reads. The
+                      others are appends, which overwrite nothing, if the store has lists, the load is
+                      recorded, and `keys` sets no more than `count`. Otherwise they are writes.
                     properties:
                       read:
                         default: 50
@@ -683,18 +684,6 @@ spec:
                       rule: self.read + self.write + self.cas + self.append + self.incr + self.propose
                         + self.delete + self.update + self.txn + self.order + self.cancel > 0 || has(self.add)
                         || has(self.enqueue) || has(self.send)
-                    default:
-                      read: 50
-                      write: 50
-                      cas: 0
-                      append: 0
-                      incr: 0
-                      propose: 0
-                      delete: 0
-                      update: 0
-                      txn: 0
-                      order: 0
-                      cancel: 0
                   keys:
                     description: Which keys are used, and how often each. Each load has keys of its own.
                     properties:
@@ -1127,9 +1116,9 @@ spec:
                     leave arrival out'
                   rule: '!has(self.locustfile) || (self.arrival.mode == ''closedLoop'')'
                 - message: 'the weights of a locustfile''s tasks are its mix: leave mix out'
-                  rule: '!has(self.locustfile) || (self.mix.read == 50 && self.mix.write == 50 && self.mix.cas
-                    + self.mix.append + self.mix.incr + self.mix.propose + self.mix.delete + self.mix.update
-                    + self.mix.txn == 0)'
+                  rule: '!has(self.locustfile) || (!has(self.mix) || self.mix.read == 50 && self.mix.write
+                    == 50 && self.mix.cas + self.mix.append + self.mix.incr + self.mix.propose + self.mix.delete
+                    + self.mix.update + self.mix.txn == 0)'
                 - message: 'a locustfile chooses what it asks for: leave keys out'
                   rule: '!has(self.locustfile) || (self.keys.count == 50 && self.keys.distribution ==
                     ''uniform'' && !has(self.keys.hotKeys) && !has(self.keys.hotReads) && !has(self.keys.hotWrites)
@@ -1144,9 +1133,9 @@ spec:
                     self.sessions && self.reads == ''linearizable'' && !has(self.convergeFor))'
                 - message: 'a load of transactions has only read and txn: write for example mix: {read:
                     20, write: 0, txn: 80}'
-                  rule: '!has(self.transactions) || (self.mix.txn > 0 && self.mix.write + self.mix.cas
-                    + self.mix.append + self.mix.incr + self.mix.propose + self.mix.delete + self.mix.update
-                    + self.mix.order + self.mix.cancel == 0)'
+                  rule: '!has(self.transactions) || (has(self.mix) && self.mix.txn > 0 && self.mix.write
+                    + self.mix.cas + self.mix.append + self.mix.incr + self.mix.propose + self.mix.delete
+                    + self.mix.update + self.mix.order + self.mix.cancel == 0)'
                 - message: 'PostgreSQL has no serializable transactions at replicas: leave reads and readEverywhere
                     out, or write isolation: repeatableRead'
                   rule: '!has(self.transactions) || self.transactions.isolation != ''serializable'' ||
@@ -1171,13 +1160,14 @@ spec:
                 - message: 'the mix has an operation of another workload: write add, read for set; read,
                     write, cas for register; enqueue, dequeue for queue; send, poll for log; txn, read
                     for list-append'
-                  rule: (!has(self.mix.add) || (has(self.workload) && self.workload == 'set')) && (!has(self.mix.enqueue)
-                    || (has(self.workload) && self.workload == 'queue')) && (!has(self.mix.dequeue) ||
-                    (has(self.workload) && self.workload == 'queue')) && (!has(self.mix.send) || (has(self.workload)
-                    && self.workload == 'log')) && (!has(self.mix.poll) || (has(self.workload) && self.workload
-                    == 'log')) && (!has(self.workload) || (self.mix.append + self.mix.incr + self.mix.propose
-                    + self.mix.delete + self.mix.update + self.mix.order + self.mix.cancel == 0 && (self.mix.cas
-                    == 0 || self.workload == 'register') && (self.mix.txn == 0 || self.workload == 'list-append')))
+                  rule: '!has(self.mix) || (!has(self.mix.add) || (has(self.workload) && self.workload
+                    == ''set'')) && (!has(self.mix.enqueue) || (has(self.workload) && self.workload ==
+                    ''queue'')) && (!has(self.mix.dequeue) || (has(self.workload) && self.workload ==
+                    ''queue'')) && (!has(self.mix.send) || (has(self.workload) && self.workload == ''log''))
+                    && (!has(self.mix.poll) || (has(self.workload) && self.workload == ''log'')) && (!has(self.workload)
+                    || (self.mix.append + self.mix.incr + self.mix.propose + self.mix.delete + self.mix.update
+                    + self.mix.order + self.mix.cancel == 0 && (self.mix.cas == 0 || self.workload ==
+                    ''register'') && (self.mix.txn == 0 || self.workload == ''list-append'')))'
               warmUp:
                 description: The load before the first fault; a run that never came up to speed does not
                   count.
