@@ -27,7 +27,7 @@ def build_service(script: str, **fields: object) -> dict:
 @pytest.mark.also_on_kind
 @pytest.mark.usefixtures("enforced_policies")
 @pytest.mark.timeout(400)
-def test_each_service_starts_once_and_keeps_its_own_files(world_lab: Lab, tmp_path: Path) -> None:
+def test_each_service_starts_once_and_a_protected_one_keeps_its_files(world_lab: Lab, tmp_path: Path) -> None:
     lab = world_lab
     services = {
         "fixtures": build_service("echo fixtures >> /starts/fixtures"),
@@ -43,14 +43,15 @@ def test_each_service_starts_once_and_keeps_its_own_files(world_lab: Lab, tmp_pa
         f"--override={tmp_path / 'extra.yaml'}",
         f"--out={tmp_path / 'found'}",
         "--budget=30s",
+        "--protect=web",
         "--keep",
     )
     try:
         search = lab.faultlab(
             "find", str(tmp_path / "compose.yaml"), "-n", NAMESPACE, *options, timeout_s=300
         )
-        assert "it wrote /tmp/notes/first outside its volumes" in search.stdout, search.stdout + search.stderr
-        assert "worker may be restarted: find creates it" in search.stdout
+        assert "It does not restart web." in search.stdout, search.stdout + search.stderr
+        assert "It may restart worker," in search.stdout
         assert json.loads((tmp_path / "found" / "find.json").read_text())["findings"] == []
 
         deployments = lab.objects("deployments", NAMESPACE)
