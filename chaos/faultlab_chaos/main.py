@@ -17,6 +17,7 @@ from typing import Final
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.namespaces import read_host_inodes
 from faultlab_chaos.agent.startup import fast_imports
+from faultlab_chaos.contract.signing import Verifier
 from faultlab_chaos.contract.wire import AGENT_PORT
 from faultlab_chaos.errors import KeyFileError
 
@@ -154,7 +155,7 @@ async def _serve(
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
-    app = Agent(finder, key, _get_version(), heals_at_end).build_app()
+    app = Agent(finder, Verifier(key, node), _get_version(), heals_at_end).build_app()
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_S)
     await runner.setup()
     try:
@@ -187,7 +188,7 @@ def _build_parser() -> argparse.ArgumentParser:
         type=Path,
         default=_DEFAULT_KEY_FILE,
         metavar="FILE",
-        help="the key that callers send as bearer token (default %(default)s)",
+        help="the key with which callers sign requests (default %(default)s)",
     )
     parser.add_argument(
         "--runtime-root",
@@ -197,7 +198,10 @@ def _build_parser() -> argparse.ArgumentParser:
         help=f"where ID/state.json of containers are; repeatable (default {_DEFAULT_RUNTIME_ROOT})",
     )
     parser.add_argument(
-        "--node", default=os.environ.get("NODE_NAME", ""), metavar="NAME", help="for the log (env NODE_NAME)"
+        "--node",
+        default=os.environ.get("NODE_NAME", ""),
+        metavar="NAME",
+        help="the name for which callers sign requests (env NODE_NAME)",
     )
     parser.add_argument(
         "--at-end",

@@ -125,6 +125,7 @@ def build_agent_pod() -> Document:
                 "name": "agent",
                 "image": IMAGE,
                 "command": ["faultlab-agent", "--runtime-root", RUNTIME_ROOT],
+                "env": [_build_field_variable("NODE_NAME", "spec.nodeName")],
                 "securityContext": {"privileged": True},
                 "readinessProbe": {"httpGet": {"path": "/healthz", "port": 7010}, "periodSeconds": 1},
                 "volumeMounts": [

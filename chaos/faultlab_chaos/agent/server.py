@@ -5,7 +5,6 @@ other.
 """
 
 import asyncio
-import hmac
 import logging
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -28,9 +27,11 @@ from faultlab_chaos.agent.resource_usage import read_usage
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.cpu import ReadCpu
 from faultlab_chaos.contract.data_search import SearchContainer
+from faultlab_chaos.contract.errors import ChallengeStale, SignatureInvalid
 from faultlab_chaos.contract.metering import ReadMeters
 from faultlab_chaos.contract.observation import Observe
 from faultlab_chaos.contract.resource_usage import ReadUsage
+from faultlab_chaos.contract.signing import CHALLENGE_HEADER, Verifier, digest_body
 from faultlab_chaos.contract.wire import (
     Capabilities,
     CollectProbes,
@@ -56,8 +57,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class Agent:
-    """The agent of one node. `key` returns the bearer key that requests must carry, which is compared in
-    constant time.
+    """The agent of one node.
 
     `heals_at_end` is called once, after the last request, and returns whether to heal the active injections.
     """
@@ -65,11 +65,11 @@ class Agent:
     def __init__(
         self,
         finder: ContainerFinder,
-        key: Callable[[], bytes],
+        verifier: Verifier,
         version: str,
         heals_at_end: Callable[[], Awaitable[bool]],
     ) -> None:
-        self._key = key
+        self._verifier = verifier
         self._version = version
         self._heals_at_end = heals_at_end
         self._manager = InjectionManager(finder)
@@ -86,11 +86,11 @@ class Agent:
         self._collector = Metrics()
 
     def build_app(self) -> web.Application:
-        """Builds the aiohttp application with the agent's routes, the check of the key, and the work at
+        """Builds the aiohttp application with the agent's routes, the check of signatures, and the work at
         startup and shutdown.
         """
         app = web.Application(
-            middlewares=[self._count_responses, self._guard], client_max_size=MAX_BODY_BYTES
+            middlewares=[self._finish_response, self._guard], client_max_size=MAX_BODY_BYTES
         )
         app.router.add_get("/healthz", self._get_health)
         app.router.add_get("/metrics", self._get_metrics)
@@ -183,21 +183,29 @@ class Agent:
                 _log.exception("sweep failed; the next one is in %.0f s", _SWEEP_PERIOD_S)
 
     @web.middleware
-    async def _count_responses(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Runs the handler, and counts the response's status code in the metrics."""
+    async def _finish_response(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Runs the handler, adds the current challenge to its response, and counts the status code."""
         response = await handler(request)
+        response.headers[CHALLENGE_HEADER] = self._verifier.get_challenge()
         self._collector.record_response(response.status)
         return response
 
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Calls the handler if the path is public or the request carries the key, and otherwise responds with
-        401. Turns every exception into an error response with a `Problem`.
+        """Calls the handler if the path is public or the request is signed and new. Turns every exception
+        into an error response with a `Problem`.
         """
-        if request.path not in _PUBLIC_PATHS and not self._is_authorized(request):
-            return _make_problem_response(401, "wrong or missing key: send `Authorization: Bearer KEY`")
         try:
+            if request.path not in _PUBLIC_PATHS:
+                authorization = request.headers.get("Authorization", "")
+                digest = self._verifier.verify(request.method, request.raw_path, authorization)
+                if digest != digest_body(await request.read()):
+                    raise SignatureInvalid("the body is not the one that was signed")
             return await handler(request)
+        except SignatureInvalid as error:
+            return _make_problem_response(401, str(error))
+        except ChallengeStale as error:
+            return _make_problem_response(428, str(error))
         except (msgspec.DecodeError, RequestRefused) as error:
             return _make_problem_response(400, str(error))
         except RequestTooLate as error:
@@ -213,12 +221,6 @@ class Agent:
         except Exception as error:
             _log.exception("%s %s", request.method, request.path)
             return _make_problem_response(500, f"{type(error).__name__}: {error}")
-
-    def _is_authorized(self, request: web.Request) -> bool:
-        """Returns whether the Authorization header carries the agent's key as a bearer token."""
-        scheme, _, key = request.headers.get("Authorization", "").partition(" ")
-        presented_key = key.strip().encode(errors="surrogateescape")
-        return hmac.compare_digest(presented_key, self._key()) and scheme.lower() == "bearer"
 
     async def _get_health(self, _request: web.Request) -> web.Response:
         """Answers a health check with `ok`, unconditionally."""

@@ -7,3 +7,11 @@ class ChaosError(Exception):
 
 class GrudgeError(ChaosError, ValueError):
     """A grudge is invalid for the given members. It is refused before anything is cut."""
+
+
+class SignatureInvalid(ChaosError):
+    """A request is not signed with the agent's key, or was changed on its way. It gets a 401."""
+
+
+class ChallengeStale(ChaosError):
+    """A well-signed request is old or repeated. It gets a 428, and nothing is changed."""

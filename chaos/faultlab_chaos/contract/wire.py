@@ -1,6 +1,6 @@
 """The HTTP requests and responses between the operator and a node's agent.
 
-All requests carry `Authorization: Bearer KEY`. Bodies are JSON.
+Requests are signed with the agents' key: see `signing`. Bodies are JSON.
 
 - `PUT /v1/injections` (`WantedInjections` -> `InjectionsStatus`): the whole set wanted on this node by
   this `owner`. Level-triggered: what is not in it is undone, what is in it is applied or has its
@@ -13,10 +13,10 @@ All requests carry `Authorization: Bearer KEY`. Bodies are JSON.
 - `POST /v1/counters` (`ReadCounters` -> `Counters`): what an injection did to packets, also after its end.
 - `POST /v1/worker` (`PodRef` -> `ChildProcess`): the container's busiest worker process.
 - `POST /v1/traffic/...`: see `traffic`. `POST /v1/observe`: see `observation`.
-- `GET /v1/capabilities` -> `Capabilities`. `GET /healthz`, `GET /metrics` (Prometheus): without a key.
+- `GET /v1/capabilities` -> `Capabilities`. `GET /healthz`, `GET /metrics` (Prometheus): unsigned.
 
-Anything but 200 has a body `Problem`: 400 garbage or beyond a bound (nothing was done), 401 wrong or no key,
-404 no such path, 405 no such method there, 409 too late (nothing was done), 413 too long.
+Anything but 200 has a body `Problem`: 400 garbage or beyond a bound (nothing was done), 401 not well signed,
+404 no such path, 405 no such method there, 409 too late (nothing was done), 413 too long, 428 sign it again.
 """
 
 from typing import Annotated, Final, Literal, TypeAlias

@@ -14,6 +14,7 @@ import msgspec
 
 from faultlab.contract.labels import CHAOS
 from faultlab_chaos.contract.address_set import AddressSet
+from faultlab_chaos.contract.signing import CHALLENGE_HEADER, Response, Signer
 from faultlab_chaos.contract.wire import AGENT_PORT, Problem
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.refusals import INSTALL_ADVICE
@@ -67,6 +68,7 @@ class WitnessCluster(ExitStack):
         self._lab_namespace = lab_namespace
         self._ports: dict[str, int] = {}
         self._failures: list[str] = []
+        self._signer = Signer()
 
     def find_experiment(self, kind: str, namespace: str, name: str) -> Document | None:
         """Fetches a Chaos Mesh object from the cluster, or returns None if the object does not exist."""
@@ -144,15 +146,21 @@ class WitnessCluster(ExitStack):
 
         `wait_ms` is how long the agent may work on it. Raises AgentError.
         """
-        client = self._client
+        key = self._key
         url = f"http://127.0.0.1:{self._forward_to_agent(node)}{path}"
-        try:
-            response = await asyncio.to_thread(
-                client.post, url, content=msgspec.json.encode(body), timeout=_TIMEOUT_S + wait_ms / 1000
+        data = msgspec.json.encode(body)
+
+        async def transmit(headers: dict[str, str]) -> Response:
+            reply = await asyncio.to_thread(
+                self._client.post, url, content=data, headers=headers, timeout=_TIMEOUT_S + wait_ms / 1000
             )
-            if response.status_code == httpx.codes.NOT_FOUND:
+            return Response(reply.status_code, reply.content, reply.headers.get(CHALLENGE_HEADER, ""))
+
+        try:
+            response = await self._signer.send(key, node, "POST", path, data, transmit)
+            if not response.challenge or response.status == httpx.codes.NOT_FOUND:
                 raise AgentError(f"the agent of node {node} is too old for this: upgrade the lab")
-            if response.is_error:
+            if httpx.codes.is_error(response.status):
                 raise AgentError(msgspec.json.decode(response.content, type=Problem).error)
             return msgspec.json.decode(response.content, type=answer)
         except (httpx.HTTPError, msgspec.DecodeError) as error:
@@ -161,14 +169,18 @@ class WitnessCluster(ExitStack):
 
     @cached_property
     def _client(self) -> httpx.Client:
-        """An HTTP client with the key from the agents' Secret. Raises CliError if the Secret is missing."""
+        """An HTTP client that ignores proxies, and is closed on exit."""
+        return self.enter_context(httpx.Client(trust_env=False))
+
+    @cached_property
+    def _key(self) -> str:
+        """The key from the agents' Secret. Raises CliError if the Secret is missing."""
         secret = self._kube.find(self._kube.find_resource("secrets").build_path(self._lab_namespace, SECRET))
         if secret is None:
             raise CliError(
                 f"the lab's agents do not run in namespace {self._lab_namespace}. {INSTALL_ADVICE}"
             )
-        headers = {"Authorization": f"Bearer {extract_key_text(secret)}"}
-        return self.enter_context(httpx.Client(headers=headers, trust_env=False))
+        return extract_key_text(secret) or ""
 
     @cached_property
     def _forwarder(self) -> Forwarder:

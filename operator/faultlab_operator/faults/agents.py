@@ -9,6 +9,7 @@ import aiohttp
 import msgspec
 
 from faultlab.contract.addresses import format_url_host
+from faultlab_chaos.contract.signing import CHALLENGE_HEADER, Response, Signer
 from faultlab_chaos.contract.wire import (
     AGENT_PORT,
     PER_POD_MS,
@@ -72,6 +73,7 @@ class Agents:
         self._http = http
         self.namespace = namespace
         self._key = key
+        self._signer = Signer()
         self._slow_nodes: set[str] = set()
 
     def list_pods(self) -> list[Object]:
@@ -199,13 +201,13 @@ class Agents:
         if not self._may_act():
             raise AgentError(f"the agent of node {node} was not contacted: this operator is not the leader")
         key = self._key.value
-        status, content = await self._send(method, node, path, body, key, timeout_s)
+        status, content, _ = await self._send(method, node, path, body, key, timeout_s)
         if status == 401 and await self._key.renew(key):
-            status, content = await self._send(method, node, path, body, self._key.value, timeout_s)
+            status, content, _ = await self._send(method, node, path, body, self._key.value, timeout_s)
         if status == 401:
             raise AgentError(
-                f"the agent of node {node} has a different key from Secret {self.namespace}/{SECRET}: "
-                "it learns of a changed one within two minutes; if it does not, delete its pod"
+                f"the agent of node {node} is older than this operator, or has a different key from Secret "
+                f"{self.namespace}/{SECRET}: if that does not change within two minutes, delete its pod"
             )
         if status >= 300:
             detail = content[:300].decode(errors="replace")
@@ -219,20 +221,21 @@ class Agents:
 
     async def _send(
         self, method: str, node: str, path: str, body: msgspec.Struct | None, key: str, timeout_s: float
-    ) -> tuple[int, bytes]:
-        """Sends one HTTP request, and returns the response's status and body.
+    ) -> Response:
+        """Sends one signed request, and returns the response.
 
         Raises AgentError without a response, marked as `unsure` if the request may have arrived.
         """
+        url = f"http://{format_url_host(self.get_address(node))}:{AGENT_PORT}{path}"
+        data = b"" if body is None else msgspec.json.encode(body)
+        timeout = aiohttp.ClientTimeout(total=timeout_s)
+
+        async def transmit(headers: dict[str, str]) -> Response:
+            async with self._http.request(method, url, data=data, headers=headers, timeout=timeout) as reply:
+                return Response(reply.status, await reply.read(), reply.headers.get(CHALLENGE_HEADER, ""))
+
         try:
-            async with self._http.request(
-                method,
-                f"http://{format_url_host(self.get_address(node))}:{AGENT_PORT}{path}",
-                data=None if body is None else msgspec.json.encode(body),
-                headers={"Authorization": f"Bearer {key}", "Content-Type": "application/json"},
-                timeout=aiohttp.ClientTimeout(total=timeout_s),
-            ) as response:
-                return response.status, await response.read()
+            return await self._signer.send(key, node, method, path, data, transmit)
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
             reason = str(error) or f"no answer within {timeout_s:g} s"
             unsure = not isinstance(error, aiohttp.ClientConnectorError)

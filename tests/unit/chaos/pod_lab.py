@@ -23,15 +23,16 @@ from pyroute2.netlink.exceptions import NetlinkError
 
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.contract import wire
+from faultlab_chaos.contract.signing import Signer
 from faultlab_chaos.contract.wire import DropRule, PartitionInjection, PodRef, WantedInjections
 from faultlab_chaos.injectors import nftables
 from faultlab_chaos.injectors.partition.tables import Partitions
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 
+from tests.support.agents import KEY, NODE, send_signed
 from tests.support.polling import until, wait_until
 
 T = TypeVar("T")
-KEY = "a-key-for-tests-only"
 STOP_SIGNAL = signal.SIGTERM if "COVERAGE_PROCESS_CONFIG" in os.environ else signal.SIGKILL
 """A killed agent ends sooner, but saves no coverage data."""
 URL = "http://127.0.0.1:7010"
@@ -171,6 +172,7 @@ class Node:
         self.agent: subprocess.Popen[bytes] | None = None
         self._options: tuple[str, ...] = ()
         self.http: aiohttp.ClientSession
+        self._signer = Signer()
         with IPRoute() as route:
             route.link("set", index=1, state="up")
             if not route.link_lookup(ifname="bridge"):
@@ -217,7 +219,7 @@ class Node:
         return resident_kb, len(os.listdir(f"/proc/{self.agent.pid}/fd"))
 
     def _spawn_agent(self) -> None:
-        command = [sys.executable, "-m", self._agent_module, "--key-file", str(self.key_file)]
+        command = [sys.executable, "-m", self._agent_module, "--key-file", str(self.key_file), "--node", NODE]
         command += ["--listen", "127.0.0.1:7010", "--runtime-root", str(self.roots), *self._options]
         self.agent = subprocess.Popen(command)
 
@@ -229,9 +231,8 @@ class Node:
 
     async def call(self, method: str, path: str, body: Any = None, *, key: str = KEY) -> tuple[int, bytes]:
         data = body if isinstance(body, bytes | None) else msgspec.json.encode(body)
-        headers = {"Authorization": f"Bearer {key}"}
-        async with self.http.request(method, URL + path, data=data, headers=headers) as answer:
-            return answer.status, await answer.read()
+        response = await send_signed(self.http, method, path, data or b"", self._signer, key=key, origin=URL)
+        return response.status, response.content
 
     async def ask(self, kind: type[T], method: str, path: str, body: Any = None) -> T:
         status, answer = await self.call(method, path, body)

@@ -34,7 +34,6 @@ OPERATOR_DIFFERS = {
 }
 AGENT_DIFFERS = {
     "command": "the runtime's directory is the world's own, and nobody comes after a static pod",
-    "env NODE_NAME": "for the log; there is one node",
     "env POD_NAME": "for asking whether another agent comes, which no static pod's does",
     "env POD_NAMESPACE": "likewise",
     "mount /run/containerd": "containerd's",
@@ -114,7 +113,6 @@ def ignoring_defaults(found: dict[str, Any]) -> dict[str, Any]:
 def test_pod_is_the_charts_but_for_what_is_listed(
     kind: str, name: str, embedded: Object, differs: dict[str, str]
 ) -> None:
-    embedded["spec"]["containers"][0].setdefault("env", [])
     chart, ours = facts(one(render(), kind, name)["spec"]["template"]), facts(embedded)
     chart, ours = ignoring_defaults(chart), ignoring_defaults(ours)
     different = {key for key in chart.keys() | ours.keys() if chart.get(key) != ours.get(key)}

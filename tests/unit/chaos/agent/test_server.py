@@ -1,6 +1,7 @@
 """How the agent shares its one thread for injections among requests."""
 
 import asyncio
+import json
 import threading
 from unittest.mock import AsyncMock, Mock
 
@@ -8,8 +9,10 @@ from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 
 from faultlab_chaos.agent import server
+from faultlab_chaos.contract.signing import Signer
 from faultlab_chaos.contract.wire import InjectionsStatus
 
+from tests.support.agents import make_verifier, send_signed
 from tests.support.polling import until
 
 
@@ -29,12 +32,13 @@ async def test_requests_that_arrive_during_a_read_share_the_next_read(monkeypatc
         return await handler(request)
 
     async def get_read_number():
-        response = await client.get("/v1/injections")
-        return (await response.json())["clockMs"]
+        response = await send_signed(client, "GET", "/v1/injections", signer=signer)
+        return json.loads(response.content)["clockMs"]
 
-    app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).build_app()
+    signer = Signer()
+    app = server.Agent(Mock(), make_verifier(), "", AsyncMock()).build_app()
     app.middlewares.append(record_arrival)
-    async with TestClient(TestServer(app), headers={"Authorization": "Bearer key"}) as client:
+    async with TestClient(TestServer(app)) as client:
         manager.read = Mock(side_effect=read_slowly)
         try:
             first = asyncio.create_task(get_read_number())

@@ -13,6 +13,8 @@ from faultlab_chaos.contract.wire import Capabilities, InjectionsStatus, Injecti
 from faultlab_chaos.errors import KeyFileError
 from faultlab_chaos.main import KeyFile, main, read_key, split_listen
 
+from tests.support.agents import make_verifier, send_signed
+
 
 def test_the_key_is_read_without_its_newline(tmp_path: Path) -> None:
     (tmp_path / "key").write_text("0123456789abcdef\n")
@@ -84,8 +86,10 @@ async def test_checks_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.
     node.detect.return_value = Capabilities("", "", ())
     monkeypatch.setattr(server, "InjectionManager", lambda _: node)
     monkeypatch.setattr(server, "capabilities", node)
-    app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).build_app()
-    async with TestClient(TestServer(app), headers={"Authorization": "Bearer key"}) as client:
-        assert (await client.put("/v1/injections", json={"owner": "lab", "injections": []})).ok
-        assert (await client.get("/v1/capabilities")).ok
+    app = server.Agent(Mock(), make_verifier(), "", AsyncMock()).build_app()
+    async with TestClient(TestServer(app)) as client:
+        assert (
+            await send_signed(client, "PUT", "/v1/injections", b'{"owner": "lab", "injections": []}')
+        ).status == 200
+        assert (await send_signed(client, "GET", "/v1/capabilities")).status == 200
     assert [name for name, *_ in node.method_calls if name in ("put", "detect")] == ["put", "detect"]

@@ -3,12 +3,15 @@
 import asyncio
 import base64
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from typing import Any
 
 import aiohttp
 import pytest
 from aiohttp import web
 
+from faultlab_chaos.contract.errors import ChallengeStale, SignatureInvalid
+from faultlab_chaos.contract.signing import Verifier
 from faultlab_operator.core import Cache, SystemClock
 from faultlab_operator.errors import SecretUnusable
 from faultlab_operator.faults import agents as agents_module
@@ -112,15 +115,20 @@ async def test_a_key_that_was_spoilt_meanwhile_is_not_taken(api: Any) -> None:
 
 
 class FakeAgent:
-    """Answers whoever has its key."""
+    """Answers whoever signs with its key, whatever the challenge."""
 
     def __init__(self) -> None:
         self.key, self.asked = "", 0
 
     async def active(self, request: web.Request) -> web.Response:
         self.asked += 1
-        if request.headers.get("Authorization") != f"Bearer {self.key}":
-            return web.Response(status=401, text="wrong key")
+        assert self.key not in str(request.headers)
+        with suppress(ChallengeStale):
+            try:
+                verifier = Verifier(self.key.encode, NODE)
+                verifier.verify(request.method, request.path, request.headers["Authorization"])
+            except SignatureInvalid:
+                return web.Response(status=401, text="wrong key")
         return web.json_response({"injections": []})
 
 

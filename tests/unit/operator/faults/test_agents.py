@@ -24,8 +24,10 @@ def make_agents(status: int = 200, body: bytes = b"", error: Exception | None = 
     cache = Cache()
     add_agent(cache, "agent", "192.0.2.1")
     request = MagicMock(side_effect=error)
-    request.return_value.__aenter__.return_value = Mock(status=status, read=AsyncMock(return_value=body))
-    return Agents(cache, Mock(request=request), "lab", Mock())
+    request.return_value.__aenter__.return_value = Mock(
+        status=status, headers={}, read=AsyncMock(return_value=body)
+    )
+    return Agents(cache, Mock(request=request), "lab", Mock(value="key"))
 
 
 def test_a_terminating_agent_is_used_until_its_successor_has_an_address() -> None:

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from faultlab_chaos.contract.signing import Response
 from faultlab_chaos.contract.wire import InjectionsStatus, PartitionInjection, WantedInjections
 from faultlab_operator.core import Cache
 from faultlab_operator.faults import agents as agents_module
@@ -71,7 +72,7 @@ async def test_requests_wait_longer_until_the_agent_is_quick_again(monkeypatch):
         clock.elapsed_s += min(latency_s, timeout_s)
         if latency_s > timeout_s:
             raise AgentError("no answer", unsure=True)
-        return 200, b'{"injections": []}'
+        return Response(200, b'{"injections": []}')
 
     agents = Agents(Cache(), None, "lab", SimpleNamespace(value="key"))
     monkeypatch.setattr(agents, "_send", send)
