@@ -6,10 +6,11 @@ leader lock is held, and the process exits if it loses the lock.
 """
 
 import asyncio
+import itertools
 import logging
 import os
 import signal
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -285,10 +286,22 @@ async def _cancel_and_wait(tasks: Sequence[asyncio.Task[Any]]) -> None:
         await asyncio.wait(tasks, timeout=STOP_TIMEOUT_S)
 
 
+class _EndlessBackoffs:
+    """The seconds between kopf's attempts at one request.
+
+    kopf ends the process when they run out, although the other namespaces can be served if one is forbidden.
+    The leader lock decides when to give up on the whole API server.
+    """
+
+    def __iter__(self) -> Iterator[float]:
+        return itertools.chain((1, 1, 2, 3, 5, 8, 13, 21), itertools.repeat(RELIST_INTERVAL_S))
+
+
 def _create_kopf_settings() -> kopf.OperatorSettings:
     """Returns settings with which kopf posts no Events, and reconnects and exits quickly."""
     settings = kopf.OperatorSettings()
     settings.posting.enabled = False
+    settings.networking.error_backoffs = _EndlessBackoffs()
     settings.queueing.exit_timeout = 0.2
     settings.queueing.idle_timeout = 2.0
     settings.watching.reconnect_backoff = 0.2

@@ -29,7 +29,7 @@ from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import Key, get_object_key
 from faultlab_operator.core.queue import WorkQueue
-from faultlab_operator.errors import NotFound
+from faultlab_operator.errors import NotFound, Refused
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.pods import get_addresses
 from faultlab_operator.kinds import KINDS, RESOURCES, WATCHED
@@ -150,8 +150,10 @@ async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: 
     the API server does not know are skipped.
 
     If no namespaces are named as served, all are listed. Otherwise the built-in kinds are also listed in the
-    operator's own namespace, where the agents run.
+    operator's own namespace, where the agents run. A served namespace that may not be read is skipped: the
+    operator's Role there goes with the namespace, and does not come back with it.
     """
+    refusals: dict[str, Refused] = {}
     for kind in WATCHED:
         scopes: Iterable[str | None] = (None,)
         if served and RESOURCES[kind].namespaced:
@@ -167,6 +169,14 @@ async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: 
             except NotFound:
                 log.info("the API server does not know %s yet", kind)
                 objects = []
+            except Refused as error:
+                if namespace in (None, home):
+                    raise
+                refusals[str(namespace)] = error
+                objects = []
+                if cache.get("Namespace", "", str(namespace)) is not None:  # Its objects may still exist.
+                    known_keys = {key for key in known_keys if key.namespace != namespace}
+                    unlisted_pods = {key for key in unlisted_pods if key.namespace != namespace}
             for obj in objects:
                 key = get_object_key(obj)
                 if key in known_keys and cache.get(*key) is None:
@@ -184,6 +194,8 @@ async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: 
             if cached is not None:
                 log.info("%s is gone, which no watch reported", deleted_key)
                 cache.drop(cached)
+    for name, refusal in refusals.items():
+        log.warning("namespace %s is not served until it exists and the chart is upgraded: %s", name, refusal)
 
 
 def register_login(connection: KubeConnection, registry: kopf.OperatorRegistry) -> None:

@@ -3,12 +3,16 @@
 import asyncio
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
+from kopf._cogs.clients import api as kopf_api
+from kopf._cogs.clients.errors import APIForbiddenError
 
 from faultlab_operator.api import KINDS
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.core.settings import Settings
+from faultlab_operator.errors import Refused
 from faultlab_operator.kinds import WATCHED
 from faultlab_operator.process import Operator
 from faultlab_operator.watch import find_keys_to_wake, relist
@@ -132,6 +136,41 @@ async def test_with_named_namespaces_only_agents_are_searched_for_elsewhere() ->
     assert all(lists.asked[kind] == ["a", "b"] for kind in KINDS)
     assert lists.asked["Pod"] == ["a", "b", "home"]
     assert lists.asked["Namespace"] == [None]
+
+
+class Forbids(Lists):
+    """Refuses every list in the namespace `ns`."""
+
+    async def list(self, kind: str, namespace: str | None = None) -> list[dict[str, Any]]:
+        if namespace == "ns":
+            raise Refused(403, "Forbidden", "no Role")
+        return await super().list(kind, namespace)
+
+
+@pytest.mark.parametrize("exists", [True, False])
+async def test_a_forbidden_namespace_is_skipped_and_forgotten_only_if_it_is_gone(exists: bool) -> None:
+    namespaces = [{"kind": "Namespace", "metadata": {"name": "ns"}}] if exists else []
+    served = {"kind": "RaftCluster", "metadata": {"name": "served", "namespace": "other"}}
+    cache = Cache()
+    for cached in (*namespaces, obj("RaftCluster", "unseen")):
+        cache.put(cached)
+    await relist(cache, Forbids([*namespaces, served]), ("ns", "other"), "home")  # type: ignore[arg-type]
+    assert {key.name for key in cache.keys("RaftCluster")} == ({"served", "unseen"} if exists else {"served"})
+
+
+async def test_the_operators_own_namespace_must_be_readable() -> None:
+    with pytest.raises(Refused):
+        await relist(Cache(), Forbids([]), ("other",), "ns")  # type: ignore[arg-type]
+
+
+async def test_kopf_retries_a_forbidden_request_until_it_is_allowed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(kopf_api, "asyncio", Mock(sleep=AsyncMock()))
+    forbidden = APIForbiddenError(None, status=403, headers={})
+    session = Mock(request=AsyncMock(side_effect=[*[forbidden] * 100, Mock(status=200)]))
+    context = Mock(server="http://localhost", session=session)
+    settings = Operator(Settings())._kopf_settings
+    response = await kopf_api.request("get", "/pods", settings=settings, context=context, logger=Mock())
+    assert response.status == 200
 
 
 async def test_what_comes_during_a_list_is_not_lost() -> None:

@@ -54,7 +54,10 @@ async def read(services: "Services") -> ClusterAddresses:
         kube.list("Node"),
         list_if_available("ServiceCIDR", None, {}),
         list_if_available("EndpointSlice", "default", {"kubernetes.io/service-name": "kubernetes"}),
-        *(kube.list("Service", namespace) for namespace in namespaces or [None]),
+        *(
+            [list_if_available("Service", namespace, {}) for namespace in namespaces]
+            or [kube.list("Service")]
+        ),
     ]
     try:
         nodes, service_cidrs, api_server, *by_namespace = await asyncio.gather(*lists)
