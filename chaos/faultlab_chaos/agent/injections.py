@@ -5,11 +5,16 @@ An injection that its owner no longer requests is undone. A requested one is app
 All methods block: call them from one thread, not the event loop's.
 """
 
+import logging
 import time
+from collections import Counter
+from typing import Any
 
 from faultlab_chaos.agent.containers import ContainerFinder
-from faultlab_chaos.agent.limits import check_injection_request
+from faultlab_chaos.agent.limits import check_injection, check_name_length
 from faultlab_chaos.contract.wire import (
+    MAX_INJECTIONS_PER_OWNER,
+    AnyInjection,
     Counters,
     InjectionsStatus,
     InjectionState,
@@ -18,15 +23,18 @@ from faultlab_chaos.contract.wire import (
     SearchFailure,
     WantedInjections,
 )
-from faultlab_chaos.errors import RequestTooLate
+from faultlab_chaos.errors import RequestRefused, RequestTooLate
 from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.contract import (
     CountsPackets,
     FindsLeftovers,
+    Injector,
     KeepsResults,
     read_active_injections,
 )
 from faultlab_chaos.tracing.attachments import limit_start_wait
+
+_log = logging.getLogger(__name__)
 
 
 class InjectionManager:
@@ -35,26 +43,67 @@ class InjectionManager:
     def __init__(self, finder: ContainerFinder) -> None:
         self._finder = finder
         self._injectors = {kind: injector(finder) for kind, injector in INJECTORS.items()}
+        self._accepted: dict[str, set[str]] = {}
+        """The ids that were accepted in each owner's latest request."""
 
     def put(self, wanted: WantedInjections) -> InjectionsStatus:
         """Applies or renews the requested injections, and undoes all others of the same owner.
 
-        Raises RequestRefused, or RequestTooLate after `valid_until_ms`, before changing anything. An
-        injection that cannot be applied (its pod is gone, its tracer is still starting, or the kernel
-        refuses) is reported in its state, and the others are still applied.
+        Raises RequestRefused, or RequestTooLate after `valid_until_ms`, before changing anything. No
+        injection spoils the others: an invalid one is in `refused`, and one that cannot be applied (its pod
+        is gone, its tracer is still starting, or the kernel refuses) says so in its state.
         """
-        check_injection_request(wanted)
-        for injection in wanted.injections:
-            self._injectors[type(injection)].check(injection)
+        check_name_length("owner", wanted.owner)
         late_ms = _monotonic_ms() - wanted.valid_until_ms
         if wanted.valid_until_ms and late_ms > 0:
             raise RequestTooLate(f"{late_ms} ms too late: {wanted.owner} must send its injections again")
+        refused: dict[str, str] = {}
+        admitted = self._admit(wanted, refused)
         states: list[InjectionState] = []
         with limit_start_wait():
             for kind, injector in self._injectors.items():
-                injections = [injection for injection in wanted.injections if type(injection) is kind]
-                states += injector.apply(wanted.owner, injections)
-        return InjectionsStatus(tuple(states), _monotonic_ms())
+                injections = [injection for injection in admitted if type(injection) is kind]
+                states += self._apply(injector, wanted.owner, injections, refused)
+        self._accepted[wanted.owner] = {injection.id for injection in admitted} - refused.keys()
+        if not admitted:
+            del self._accepted[wanted.owner]
+        return InjectionsStatus(tuple(states), _monotonic_ms(), refused=refused)
+
+    def _admit(self, wanted: WantedInjections, refused: dict[str, str]) -> list[AnyInjection]:
+        """Returns the valid injections that have room, and adds the others to `refused`."""
+        counts = Counter(injection.id for injection in wanted.injections)
+        for injection in wanted.injections:
+            try:
+                if counts[injection.id] > 1:
+                    raise RequestRefused("it is listed twice: give each id once")
+                check_injection(injection)
+                self._injectors[type(injection)].check(injection)
+            except RequestRefused as error:
+                refused[injection.id] = str(error)
+        valid = [injection for injection in wanted.injections if injection.id not in refused]
+        if len(valid) > MAX_INJECTIONS_PER_OWNER:
+            in_force = self._find_in_force(wanted.owner)
+            valid.sort(key=lambda injection: injection.id not in in_force)
+        for injection in valid[MAX_INJECTIONS_PER_OWNER:]:
+            refused[injection.id] = f"a node has room for {MAX_INJECTIONS_PER_OWNER} faults"
+        return valid[:MAX_INJECTIONS_PER_OWNER]
+
+    def _apply(
+        self, injector: Injector[Any], owner: str, injections: list[AnyInjection], refused: dict[str, str]
+    ) -> list[InjectionState]:
+        """Calls the injector. If it fails, adds the new injections to `refused`, and renews the others."""
+        try:
+            return injector.apply(owner, injections)
+        except Exception as error:
+            _log.exception("%s failed", type(injector).__name__)
+            new = {injection.id for injection in injections} - self._find_in_force(owner)
+            refused |= dict.fromkeys(new, f"{type(error).__name__}: {error}")
+            return injector.apply(owner, [injection for injection in injections if injection.id not in new])
+
+    def _find_in_force(self, owner: str) -> set[str]:
+        """Returns the ids that were last accepted from the owner, or else adopted from an earlier agent."""
+        adopted = () if owner in self._accepted else self.read().injections
+        return self._accepted.get(owner) or {state.id for state in adopted if state.owner == owner}
 
     def read(self) -> InjectionsStatus:
         """Returns the active injections of all owners, the ended injections whose results an injector keeps,

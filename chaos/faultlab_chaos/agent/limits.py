@@ -1,7 +1,7 @@
 """The agent's general limits, and the checks that enforce them. Each injector also has limits of its own.
 
-A request that exceeds a limit is refused as a whole (400), so that nothing is half done. The exception is the
-number of probe sockets: each socket beyond that limit is refused by itself.
+A request that exceeds a limit is refused as a whole (400), so that nothing is half done. The exceptions are
+injections and probe sockets, each of which is refused by itself.
 """
 
 from collections.abc import Iterable
@@ -9,16 +9,13 @@ from typing import Final
 
 from faultlab_chaos.contract.wire import (
     CollectProbes,
+    Injection,
     OpenProbes,
     PodRef,
     SendProbes,
-    WantedInjections,
 )
 from faultlab_chaos.errors import RequestRefused
 
-MAX_BODY_BYTES: Final = 8 << 20
-"""Enough for 250 pods that each list the addresses of all others in two families, which takes 2.5 MB."""
-MAX_INJECTIONS_PER_OWNER: Final = 64
 MAX_NAME_LENGTH: Final = 512
 MIN_LEASE_MS: Final = 500
 MAX_LEASE_MS: Final = 60_000
@@ -32,20 +29,11 @@ PROBE_LIFETIME_S: Final = 10.0
 _MAX_PORT: Final = 65_535
 
 
-def check_injection_request(wanted: WantedInjections) -> None:
-    """Raises RequestRefused for an invalid owner, too many injections, or an invalid id or lease."""
-    _check_name_length("owner", wanted.owner)
-    check_count("injections", len(wanted.injections), MAX_INJECTIONS_PER_OWNER)
-    ids = [injection.id for injection in wanted.injections]
-    for duplicate_id in {name for name in ids if ids.count(name) > 1}:
-        raise RequestRefused(f"injection {duplicate_id!r} is listed twice: give each id once")
-    for injection in wanted.injections:
-        _check_name_length("injection id", injection.id)
-        if not MIN_LEASE_MS <= injection.lease_ms <= MAX_LEASE_MS:
-            raise RequestRefused(
-                f"leaseMs of {injection.id} is {injection.lease_ms}: "
-                f"expected {MIN_LEASE_MS} to {MAX_LEASE_MS}"
-            )
+def check_injection(injection: Injection) -> None:
+    """Raises RequestRefused for an invalid id or lease."""
+    check_name_length("injection id", injection.id)
+    if not MIN_LEASE_MS <= injection.lease_ms <= MAX_LEASE_MS:
+        raise RequestRefused(f"leaseMs is {injection.lease_ms}: expected {MIN_LEASE_MS} to {MAX_LEASE_MS}")
 
 
 def check_open(request: OpenProbes) -> None:
@@ -88,7 +76,7 @@ def check_pod(pod: PodRef) -> None:
             raise RequestRefused(f"a pod has a name of {len(name)} characters: at most {MAX_NAME_LENGTH}")
 
 
-def _check_name_length(what: str, value: str) -> None:
+def check_name_length(what: str, value: str) -> None:
     """Raises RequestRefused, naming `what`, if `value` is empty or longer than `MAX_NAME_LENGTH`."""
     if not 0 < len(value) <= MAX_NAME_LENGTH:
         raise RequestRefused(f"{what} has {len(value)} characters: expected 1 to {MAX_NAME_LENGTH}")

@@ -48,7 +48,7 @@ class Metrics:
                 still_active[owner] = unexpired
         self._active = still_active
         applied_ids = {state.id for state in status.injections if state.applied}
-        self._failures += sum(not state.applied for state in status.injections)
+        self._failures += sum(not state.applied for state in status.injections) + len(status.refused)
         self._active[request.owner] = {
             injection.id: (str(type(injection).__struct_config__.tag), now_s + injection.lease_ms / 1000)
             for injection in request.injections

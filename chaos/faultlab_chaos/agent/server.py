@@ -20,7 +20,6 @@ from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.cpu import read_cpu
 from faultlab_chaos.agent.data_search import search_container
 from faultlab_chaos.agent.injections import InjectionManager
-from faultlab_chaos.agent.limits import MAX_BODY_BYTES
 from faultlab_chaos.agent.metrics import Metrics
 from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.agent.resource_usage import read_usage
@@ -33,6 +32,8 @@ from faultlab_chaos.contract.observation import Observe
 from faultlab_chaos.contract.resource_usage import ReadUsage
 from faultlab_chaos.contract.signing import CHALLENGE_HEADER, Verifier, digest_body
 from faultlab_chaos.contract.wire import (
+    MAX_BODY_BYTES,
+    AnyInjection,
     Capabilities,
     CollectProbes,
     InjectionsStatus,
@@ -51,9 +52,20 @@ from faultlab_chaos.traffic.service import TrafficService
 _log = logging.getLogger(__name__)
 _SWEEP_PERIOD_S: Final = 1.0
 _PUBLIC_PATHS: Final = frozenset({"/healthz", "/metrics"})
+_INJECTION_DECODER: Final[msgspec.json.Decoder[AnyInjection]] = msgspec.json.Decoder(AnyInjection)
 
 T = TypeVar("T")
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+
+
+class _RequestOutline(msgspec.Struct, rename="camel"):
+    owner: str
+    injections: tuple[msgspec.Raw, ...]
+    valid_until_ms: int = 0
+
+
+class _InjectionOutline(msgspec.Struct):
+    id: str
 
 
 class Agent:
@@ -238,9 +250,10 @@ class Agent:
 
         Also records metrics and starts the capability checks.
         """
-        desired = await _decode_body(request, WantedInjections)
+        desired, unreadable = _decode_injections(await request.read())
         began_s = time.monotonic()
         status = await self._run_in_injection_thread(lambda: self._manager.put(desired))
+        status.refused.update(unreadable)
         self._collector.record_apply(desired, status, time.monotonic() - began_s)
         self._start_capability_checks()
         return _make_json_response(status)
@@ -320,6 +333,19 @@ def _make_handler(kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]
 async def _decode_body(request: web.Request, kind: type[T]) -> T:
     """Decodes the request's JSON body as `kind`. Raises msgspec.DecodeError if the body is invalid."""
     return msgspec.json.decode(await request.read(), type=kind)
+
+
+def _decode_injections(body: bytes) -> tuple[WantedInjections, dict[str, str]]:
+    """Returns a request with the injections that can be decoded, and the error of each other one, by id."""
+    outline = msgspec.json.decode(body, type=_RequestOutline)
+    injections: list[AnyInjection] = []
+    errors: dict[str, str] = {}
+    for raw in outline.injections:
+        try:
+            injections.append(_INJECTION_DECODER.decode(raw))
+        except msgspec.ValidationError as error:
+            errors[msgspec.json.decode(raw, type=_InjectionOutline).id] = str(error)
+    return WantedInjections(outline.owner, tuple(injections), outline.valid_until_ms), errors
 
 
 def _make_json_response(value: Any) -> web.Response:

@@ -4,7 +4,8 @@ Requests are signed with the agents' key: see `signing`. Bodies are JSON.
 
 - `PUT /v1/injections` (`WantedInjections` -> `InjectionsStatus`): the whole set wanted on this node by
   this `owner`. Level-triggered: what is not in it is undone, what is in it is applied or has its
-  lease renewed. An injection that nobody renews ends with its lease, in the kernel.
+  lease renewed. An injection that nobody renews ends with its lease, in the kernel. One that is
+  invalid or exceeds a limit is refused alone.
 - `GET /v1/injections` -> `InjectionsStatus`: what is active in the kernel now.
 - `GET /v1/leftovers` -> `Leftovers`: traces of faults that have ended.
 - `POST /v1/probes/open` (`OpenProbes` -> `OpenedProbes`): a UDP socket in each named pod, for 10 s at most.
@@ -29,6 +30,9 @@ from faultlab_chaos.contract.http import HttpRule, Probe
 AGENT_PORT: Final = 7010
 PER_POD_MS: Final = 10
 """How much longer a request for probes may take for each pod that the agent has to enter."""
+MAX_BODY_BYTES: Final = 8 << 20
+"""Enough for 250 pods that each list the addresses of all others in two families, which takes 2.5 MB."""
+MAX_INJECTIONS_PER_OWNER: Final = 64
 MAX_DAMAGE: Final = 128
 """The maximum length of a list of damage. The counters keep counting beyond it."""
 MAX_UNFOLLOWED: Final = 8
@@ -261,8 +265,7 @@ AnyInjection: TypeAlias = (
 )
 """The union of all injection types.
 
-An agent refuses a request with a type that it does not know, so the operator reads the agent's capabilities
-first.
+An agent refuses a type that it does not know, so the operator reads the agent's capabilities first.
 """
 
 
@@ -363,6 +366,8 @@ class InjectionsStatus(msgspec.Struct, frozen=True, rename="camel"):
 
     A `message` describes what an injection left behind.
     """
+    refused: dict[str, str] = {}
+    """In the response to a PUT: why each injection that the agent left out was refused, by its id."""
 
 
 class Leftover(msgspec.Struct, frozen=True, rename="camel"):

@@ -60,10 +60,7 @@ class Injector(Protocol[InjectionT]):
     def __init__(self, finder: ContainerFinder) -> None: ...
 
     def check(self, injection: InjectionT) -> None:
-        """Raises RequestRefused if the injection exceeds a limit.
-
-        Nothing in the whole request is then applied.
-        """
+        """Raises RequestRefused if the injection exceeds a limit. It is then left out of `apply`."""
 
     def apply(self, owner: str, injections: Sequence[InjectionT]) -> list[InjectionState]:
         """Starts, renews, changes and ends this owner's injections so that they match `injections`.

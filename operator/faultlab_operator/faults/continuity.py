@@ -203,9 +203,13 @@ class ContinuityTracker:
             write.condition(
                 "EffectObserved", None, "LeaseRanOut", f"it is not in effect on node {node_names}"
             )
-            await self._record_lapse(
-                write, f"it is suspended on all nodes until the agent of node {node_names} is back"
-            )
+            if refusal := max(lease.describe_refusal(fault.id) for lease in overdue):
+                write.condition("Interrupted", True, "AgentRefused", refusal)
+                await write.save("Interrupted", refusal, warning=True)
+            else:
+                await self._record_lapse(
+                    write, f"it is suspended on all nodes until the agent of node {node_names} is back"
+                )
         elif has_lapsed and not overdue:
             write.condition("EffectObserved", None, "Probing", "injected again")
             until = fault.status.heals_at

@@ -69,6 +69,8 @@ class NodeLease:
         """Why the last request failed; empty when it did not."""
         self.applied: dict[tuple[str, str], str] = {}
         """Why the agent could not apply each (fault id, pod name). The reason is empty if it could."""
+        self.refused: Mapping[str, str] = {}
+        """Why the agent refused faults of the last request, by id. They count as overdue at once."""
         self.found: frozenset[str] | None = None
         """The ids of our faults that were active on the node when this operator first contacted its agent."""
         self.lapsed: set[str] = set()
@@ -127,6 +129,11 @@ class NodeLease:
             return False
         return _filter_by_fault(self.confirmed, fault) == _filter_by_fault(self.requested, fault)
 
+    def describe_refusal(self, fault: str) -> str:
+        """Returns why the agent refuses the fault, or an empty string if it does not."""
+        reason = self.refused.get(fault)
+        return f"the agent of node {self.node} refuses it: {reason}" if reason else ""
+
     def free_at(self) -> float:
         """Returns the monotonic time after which every lease sent to the agent has expired."""
         return self._free_at
@@ -138,7 +145,7 @@ class NodeLease:
     def confirmed_until(self, fault: str) -> float | None:
         """Returns the monotonic time until which the agent has confirmed the fault's lease, or None."""
         is_confirmed = any(injection.id == fault for injection in self.confirmed or ())
-        return self._lease_ends.get(fault) if is_confirmed else None
+        return self._lease_ends.get(fault) if is_confirmed and fault not in self.refused else None
 
     async def run(self) -> None:
         """Renews the node's leases until cancelled.
@@ -203,6 +210,8 @@ class NodeLease:
             self._lease_ends |= {
                 injection.id: sent_at + LEASE_S for injection in wanted if injection.id in self._lease_ends
             }
+            self._lease_ends |= dict.fromkeys(status.refused.keys() & self._lease_ends.keys(), -math.inf)
+            self.refused = status.refused
             self.applied = _collect_problems(status)
         completed = self.next_response
         self.next_response = asyncio.get_running_loop().create_future()
@@ -243,7 +252,7 @@ class NodeLease:
 
     def _note_lapses(self, wanted: tuple[AnyInjection, ...]) -> None:
         """Adds to `lapsed` each wanted fault that was confirmed before and whose lease has since expired."""
-        before = {injection.id for injection in self.confirmed or ()}
+        before = {injection.id for injection in self.confirmed or ()} - self.refused.keys()
         self.lapsed |= {
             injection.id for injection in wanted if injection.id in before and self.is_overdue(injection.id)
         }

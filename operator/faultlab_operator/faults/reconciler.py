@@ -44,6 +44,7 @@ from faultlab_operator.faults.rounds import advance, awaits_round
 from faultlab_operator.faults.scope import find_scope, locate_pods, with_container_choices
 from faultlab_operator.faults.state import (
     FaultIndex,
+    check_room,
     compute_wanted,
     is_finished,
     is_heal_requested,
@@ -285,6 +286,10 @@ class FaultReconciler:
         async with self._choosing:
             try:
                 status = await choose(self._services, self._agents, fault, self._faults.all())
+                chosen = fault.model_copy(update={"status": status})
+                check_room(
+                    chosen, self._faults.all(), self._locate_with_predecessors, self._services.clock.now()
+                )
                 proxy_warning = await self._check_network(fault, status)
             except NotYet as error:
                 return await self._wait_to_choose(fault, write, error)
@@ -696,6 +701,7 @@ class FaultReconciler:
 def _describe_problems(fault: str, nodes: list[NodeLease], late: list[NodeLease]) -> str:
     """Returns why some agents have not applied or removed the fault; empty if all have."""
     problems = [lease.error or f"the agent of node {lease.node} has not answered yet" for lease in late]
+    problems += filter(None, (lease.describe_refusal(fault) for lease in nodes))
     for lease in nodes:
         problems += [
             f"pod {pod}: {why}"

@@ -4,19 +4,24 @@ A fault's spec and status decide whether its lease is renewed. So a restarted op
 faults, and a deleted fault ends.
 """
 
+import logging
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from typing import Any
 
+import msgspec
 from pydantic import ValidationError
 
-from faultlab_chaos.contract.wire import AnyInjection
+from faultlab_chaos.contract.wire import MAX_BODY_BYTES, MAX_INJECTIONS_PER_OWNER, AnyInjection
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.leases import InjectionsByNode
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import FaultResource
+
+log = logging.getLogger(__name__)
 
 OBSTACLES = frozenset(
     {
@@ -26,6 +31,7 @@ OBSTACLES = frozenset(
         "NoConsent",
         "NoLeader",
         "NodeCannot",
+        "NodeFull",
         "NoSystem",
         "NotMembers",
         "NothingSelected",
@@ -39,6 +45,11 @@ BEGIN_AT = "faultlab.dev/begin-at"
 
 HEAL_NOW = "faultlab.dev/heal"
 """The annotation whose value `now` ends the fault early. A scenario that is aborted sets it."""
+
+_MAX_BYTES_PER_NODE = MAX_BODY_BYTES * 3 // 4
+"""Leaves room in a request for faults that grow, as when members join."""
+
+PodLocator = Callable[[FaultResource], Mapping[str, PodLocation]]
 
 
 def parse_fault(obj: Mapping[str, Any]) -> FaultResource | None:
@@ -118,18 +129,42 @@ def is_wanted(fault: FaultResource, now: datetime) -> bool:
     return not status.heals_at or now < parse_time(status.heals_at)
 
 
+def check_room(
+    fault: FaultResource, faults: Iterable[FaultResource], locate_pods: PodLocator, now: datetime
+) -> None:
+    """Raises Refusal if an agent could not take the fault beside the wanted ones, lifted or not."""
+    by_node = _group_by_node([fault, *(other for other in faults if is_wanted(other, now))], locate_pods)
+    for node, injections in by_node.items():
+        if injections[0].id != fault.id:
+            continue
+        if len(injections) > MAX_INJECTIONS_PER_OWNER:
+            raise Refusal(
+                "NodeFull", f"node {node} has {MAX_INJECTIONS_PER_OWNER} faults, which is the limit"
+            )
+        if len(msgspec.json.encode(injections)) > _MAX_BYTES_PER_NODE:
+            raise Refusal("NodeFull", f"the faults on node {node} would name too many pods and addresses")
+
+
 def compute_wanted(
-    faults: Iterable[FaultResource],
-    locate_pods: Callable[[FaultResource], Mapping[str, PodLocation]],
-    now: datetime,
+    faults: Iterable[FaultResource], locate_pods: PodLocator, now: datetime
 ) -> InjectionsByNode:
     """Returns the injections that each node should have now, sorted by id."""
-    by_node: dict[str, list[AnyInjection]] = {}
-    for fault in faults:
-        if is_wanted(fault, now) and not fault.status.lifted:
-            for node, injection in FAULTS[fault.kind_name].injections(fault, locate_pods(fault)).items():
-                by_node.setdefault(node, []).append(injection)
+    wanted = (fault for fault in faults if is_wanted(fault, now) and not fault.status.lifted)
     return {
         node: tuple(sorted(injections, key=lambda injection: injection.id))
-        for node, injections in by_node.items()
+        for node, injections in _group_by_node(wanted, locate_pods).items()
     }
+
+
+def _group_by_node(faults: Iterable[FaultResource], locate_pods: PodLocator) -> dict[str, list[AnyInjection]]:
+    """Returns the faults' injections by node, in the order of the faults."""
+    by_node: dict[str, list[AnyInjection]] = {}
+    for fault in faults:
+        try:
+            injections = FAULTS[fault.kind_name].injections(fault, locate_pods(fault))
+        except Exception:  # The other faults must still be renewed, and end on time.
+            log.exception("%s is left out, because its injections cannot be built", fault.id)
+            continue
+        for node, injection in injections.items():
+            by_node.setdefault(node, []).append(injection)
+    return by_node

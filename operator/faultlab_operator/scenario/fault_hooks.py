@@ -81,10 +81,11 @@ class _HookContext:
         self._wanted[node][self] = injections
         wanted = WantedInjections(self._owner, tuple(chain.from_iterable(self._wanted[node].values())))
         try:
-            return (await self._agents.put(node, wanted)).injections
+            status = await self._agents.put(node, wanted)
         except AgentError as error:
             log.debug("the injections of a run were not renewed: %s", error)
             return None
+        return None if any(injection.id in status.refused for injection in injections) else status.injections
 
 
 def _iter_faults(scenario: Scenario) -> Iterator[TimelineFault]:

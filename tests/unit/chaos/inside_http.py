@@ -365,7 +365,6 @@ async def test_the_node_reports_its_http_capabilities_its_bounds_and_a_strangers
     assert {"http", "endConnections"} <= {
         capability.name for capability in found.capabilities if capability.available
     }, found
-    wanted = wire.WantedInjections(OWNER, (lab.fault(loads=("load",)),))
-    assert (await lab.node.call("PUT", "/v1/injections", wanted))[0] == 400
+    assert await lab.node.is_refused(lab.fault(loads=("load",)))
     with closing(lab.pod.inside(lambda: Diversion(PORT, with_loopback=False))) as stray:
         assert await lab.leftovers() == [f"nftables table {stray.name}"]

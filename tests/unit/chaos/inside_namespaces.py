@@ -18,7 +18,7 @@ import pytest
 import pytest_asyncio
 
 from faultlab_chaos.agent.containers import ContainerFinder
-from faultlab_chaos.agent.limits import MAX_BODY_BYTES, MAX_PROBE_SOCKETS
+from faultlab_chaos.agent.limits import MAX_PROBE_SOCKETS
 from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.contract import wire
 from faultlab_chaos.injectors.partition.injector import PartitionInjector
@@ -466,12 +466,7 @@ async def test_without_the_key_nothing_is_answered(node: Node, key: str) -> None
         (b"[]", "object"),
         (b'{"owner": "x"}', "injections"),
         (b'{"owner": "", "injections": []}', "owner"),
-        (
-            b'{"owner": "x", "injections": [{"kind": "partition", "id": "i", "leaseMs": 5,"deaf": []}]}',
-            "leaseMs",
-        ),
-        (b'{"owner": "x", "injections": [{"kind": "volcano", "id": "i", "leaseMs": 5000}]}', "volcano"),
-        pytest.param(b" " * (MAX_BODY_BYTES + 1), "longer", id="too long"),
+        pytest.param(b" " * (wire.MAX_BODY_BYTES + 1), "longer", id="too long"),
     ],
 )
 async def test_garbage_is_refused_with_a_reason(node: Node, body: bytes, complaint: str) -> None:

@@ -294,7 +294,7 @@ async def test_the_nodes_own_network_and_addresses_are_refused(lab: NetworkLab) 
 )
 async def test_invalid_effects_are_refused(lab: NetworkLab, effects: list[Any]) -> None:
     wanted = msgspec.to_builtins(lab.injection(lab.fault(rate="1Mbit"))) | {"effects": effects}
-    assert (await lab.node.call("PUT", "/v1/injections", {"owner": "o", "injections": [wanted]}))[0] == 400
+    assert await lab.node.is_refused(wanted)
 
 
 async def test_a_recreated_pod_comes_under_its_fault_again(lab: NetworkLab) -> None:
@@ -535,7 +535,7 @@ async def test_the_longest_lists_of_hosts_fit_and_invalid_ones_are_refused(
         assert [state.message for state in await lab.node.put("network", longest)] == [""]
     assert not reaches(lab.node.pods[0], outside, HOST, 0.1)
     invalid = msgspec.structs.replace(wanted, external=wire.ExternalHosts(("db",)))
-    assert (await lab.node.call("PUT", "/v1/injections", wire.WantedInjections("o", (invalid,))))[0] == 400
+    assert await lab.node.is_refused(invalid)
 
 
 @pytest.mark.parametrize("cut", [False, True])

@@ -242,7 +242,13 @@ class Node:
     async def put(self, owner: str, *injections: wire.AnyInjection) -> list[wire.InjectionState]:
         wanted = WantedInjections(owner=owner, injections=injections)
         status = await self.ask(wire.InjectionsStatus, "PUT", "/v1/injections", wanted)
+        assert not status.refused
         return list(status.injections)
+
+    async def is_refused(self, injection: Any) -> bool:
+        """Sends one injection for a new owner, and returns whether the agent refuses it."""
+        wanted = {"owner": "other", "injections": [injection]}
+        return bool((await self.ask(wire.InjectionsStatus, "PUT", "/v1/injections", wanted)).refused)
 
     async def active(self) -> list[wire.InjectionState]:
         return list((await self.ask(wire.InjectionsStatus, "GET", "/v1/injections")).injections)

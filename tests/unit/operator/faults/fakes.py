@@ -76,6 +76,8 @@ class FakeAgents:
     """The agents say that they applied it, and nothing is cut."""
     held: dict[str, dict[str, tuple[float, Any]]] = field(default_factory=dict)
     """node -> fault -> (until, injection)"""
+    refusing: set[str] = field(default_factory=set)
+    """Nodes whose agent refuses every injection."""
     puts: list[tuple[str, float]] = field(default_factory=list)
     mail: dict[str, list[str]] = field(default_factory=dict)
 
@@ -83,6 +85,11 @@ class FakeAgents:
         await self._asked(node)
         now = loop_time()
         self.puts.append((node, now))
+        if node in self.refusing:
+            self.held[node] = {}
+            return InjectionsStatus(
+                (), refused={injection.id: "too large" for injection in wanted.injections}
+            )
         self.held[node] = {
             injection.id: (now + injection.lease_ms / 1000, injection) for injection in wanted.injections
         }

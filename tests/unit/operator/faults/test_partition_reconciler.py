@@ -373,6 +373,29 @@ async def test_a_second_partition_of_one_system_is_refused_while_the_first_is_ac
     assert "tried again" not in lab.message(of_a_run, "Selected")
 
 
+async def test_a_fault_that_an_agent_begins_to_refuse_is_suspended_everywhere_with_that_reason(
+    lab: Lab,
+) -> None:
+    key = await lab.partition(topology=MINORITY, duration="1h")
+    async with driven(lab, key):
+        await until(lambda: lab.status(key).get("observedAt"))
+        lab.agents.refusing.add("node-0")
+        await until(lambda: lab.conditions(key).get("Interrupted") == "True")
+        assert_mentions(lab.message(key, "Interrupted"), "node-0", "too large")
+        await until(lambda: not lab.agents.cut_on("node-1"))
+
+
+async def test_a_fault_that_an_agent_refuses_at_first_begins_later_without_an_interruption(lab: Lab) -> None:
+    lab.agents.refusing.add("node-0")
+    key = await lab.partition(topology=MINORITY)
+    async with driven(lab, key):
+        await until(lambda: lab.conditions(key).get("Injected") == "Unknown")
+        assert_mentions(lab.message(key, "Injected"), "node-0", "too large")
+        lab.agents.refusing.clear()
+        await until(lambda: lab.status(key).get("healVerifiedAt"), within_s=20)
+    assert "Interrupted" not in lab.conditions(key)
+
+
 async def test_pods_that_are_no_members_are_named_with_what_they_lack(lab: Lab) -> None:
     labels = {"app": "web", "app.kubernetes.io/component": "member"}
     lab.kube.strangers = [{"metadata": {"name": "web-0", "namespace": NAMESPACE, "labels": labels}}]
