@@ -64,6 +64,8 @@ class Recorder:
         self.written = len(existing)
         """The number of events in the file."""
         self.dropped = 0
+        self.recorded_faults: dict[str, object] = {}
+        """The state of each fault from which its events were last derived, by name."""
         self.masker = Masker()
         """Applied to each event's message."""
         self.load_start_ns: int | None = None

@@ -22,6 +22,7 @@ from datetime import datetime, timedelta
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, Phase, Verdict
 from faultlab_operator.common.times import parse_time
+from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.selectors import MAX_NAMED_MEMBERS
 from faultlab_operator.runs.early_end import EarlyEnd
 from faultlab_operator.scenario.environment import (
@@ -403,6 +404,8 @@ def _plan_fault(context: _Context) -> Step:
             due_in = _due_in_s(context, scripted_fault, elapsed)
             # The fault is created early and waits for `begins_at`, so that creating it does not delay it.
             if due_in <= context.observed.lead_s:
+                if _awaits_predecessor(context, scripted, scripted_fault):
+                    continue
                 if (hit := _collect_hit_members(context, scripted, scripted_fault)) is None:
                     continue
                 for named, members in hit.items():
@@ -430,6 +433,22 @@ def _plan_fault(context: _Context) -> Step:
         return context.break_off(unchanged if all_over else "the timeline did not end in time")
     actions += changes
     return context.wait(*actions, requeue_after_s=min(waits))
+
+
+def _awaits_predecessor(context: _Context, scripted: Sequence[ScriptedFault], fault: ScriptedFault) -> bool:
+    """Returns whether a fault of the same kind was to end before this one begins, and is not over yet.
+
+    Most kinds refuse a second fault on the same members, which would end the run. A fault that replaces pods
+    has no planned end.
+    """
+    begins_ms, _ = fault.planned_ms
+    for index, other in enumerate(scripted):
+        observed = context.observed.faults.get(format_fault_name(context.name, index))
+        if other.kind == fault.kind and not (observed and observed.over):
+            other_begins_ms, other_ends_ms = other.planned_ms
+            if other_begins_ms < other_ends_ms <= begins_ms and not FAULTS[fault.kind].replaces:
+                return True
+    return False
 
 
 def _collect_hit_members(

@@ -62,7 +62,9 @@ def record_step(
     _record_changes(recorder, scenario, observed, now)
     _record_waiting(recorder, after, observed, now)
     for fault in observed.faults.values():
-        record_fault(recorder, fault, now)
+        if recorder.recorded_faults.get(fault.record.name) != fault:
+            record_fault(recorder, fault, now)
+            recorder.recorded_faults[fault.record.name] = fault
     _record_load(recorder, scenario, observed.load, now)
 
 

@@ -29,6 +29,15 @@ class ScriptedFault:
     """The index of the round before; None for the first."""
     rest_ms: float = 0
     """The time from that round's heal to this one."""
+    earlier_rounds: int = 0
+
+    @property
+    def planned_ms(self) -> tuple[float, float]:
+        """When the round begins and ends as written, counted from the start of the Fault phase."""
+        duration = self.entry.fault.spec.duration
+        duration_ms = 0.0 if duration is None else duration.ms
+        begins_ms = self.entry.at.ms + self.earlier_rounds * (duration_ms + self.rest_ms)
+        return begins_ms, begins_ms + duration_ms
 
 
 @dataclass(frozen=True)
@@ -65,7 +74,7 @@ def plan_faults(
         if (repeat := entry.fault.spec.repeat) is not None:
             for round_ in range(1, repeat.times):
                 after = index if round_ == 1 else len(planned) - 1
-                planned.append(ScriptedFault(entry.fault.kind, entry, after, repeat.gap.ms))
+                planned.append(ScriptedFault(entry.fault.kind, entry, after, repeat.gap.ms, round_))
     drawn: Iterable[DrawnFault] = ()
     if spec.nemesis is not None:
         drawable = list_nemesis_faults()

@@ -66,6 +66,31 @@ def test_a_fault_that_takes_effect_late_delays_those_after_it(proven_s: float, a
     assert apart_s - 0.01 <= apart.total_seconds() < apart_s + 0.3
 
 
+@pytest.mark.parametrize(
+    ("kind", "fields"),
+    [
+        ("NetworkPartition", {"topology": {"type": "minority"}}),
+        ("ProcessFault", {"mode": "all", "action": "kill"}),
+        ("ClockFault", {"mode": "all", "jump": "1s"}),
+    ],
+)
+@pytest.mark.parametrize("repeats", [False, True])
+def test_a_fault_waits_for_a_predecessor_that_ends_late(kind: str, fields: dict, repeats: bool) -> None:
+    """In this world every fault lasts 10 s, whatever its duration."""
+
+    def proves(world: SimulatedWorld) -> None:
+        for name, fault in world.observed.faults.items():
+            record = msgspec.structs.replace(fault.record, observed_at=format_time(world.fault_at[name]))
+            world.observed.faults[name] = replace(fault, record=record)
+
+    fault = {"kind": kind, "spec": {**fields, "duration": "7s"}}
+    first = {"kind": kind, "spec": {**fault["spec"], "repeat": {"times": 2, "gap": "1s"}}} if repeats else fault
+    timeline = [{"at": "1s", "fault": first}, {"at": "16s" if repeats else "8s", "fault": fault}]
+    world = SimulatedWorld(spec(timeline=timeline), bend=proves).run()
+    predecessor = "run-fault-3" if repeats else "run-fault-1"
+    assert 10 < (world.fault_at["run-fault-2"] - world.fault_at[predecessor]).total_seconds() < 10.6
+
+
 def test_a_fault_on_hosts_that_nobody_has_called_yet_delays_no_other() -> None:
     def unproven(world: SimulatedWorld) -> None:
         for name, fault in world.observed.faults.items():
