@@ -219,7 +219,12 @@ spec:
     - at: 2s
       fault:
         kind: DiskFault
-        spec: {mode: all, action: {loseUnsynced: true}, path: /var/lib/kafka/data, duration: 27s}
+        spec:
+          mode: all
+          action: {loseUnsynced: true}
+          path: /var/lib/kafka/data
+          exclude: ["/*.index", "/*.timeindex"]  # Kafka maps these, and rebuilds them from the log.
+          duration: 27s
     - at: 25s
       fault:
         kind: ProcessFault

@@ -208,10 +208,12 @@ class DiskInjection(TracedInjection, frozen=True, tag="disk"):
     every_ms: int = 0
     """The interval at which more bits are flipped; 0 for once."""
     volumes: dict[str, tuple[str, ...]] = {}
-    """The mount points under which bits may be flipped, by pod name."""
+    """By pod name, the mount points on which bits may be flipped, or `loseUnsynced` reports writes."""
     flipped: dict[str, int] = {}
     """The number of bits flipped so far, by pod name, so that a restarted agent does not start over."""
     seed: int = 0
+    exclude: tuple[str, ...] = ()
+    """Patterns like `path`, for the files that `loseUnsynced` ignores."""
 
 
 class StressInjection(TracedInjection, frozen=True, tag="stress"):
@@ -291,11 +293,11 @@ class Damage(msgspec.Struct, frozen=True, rename="camel"):
     lost_bytes: int | None = None
 
 
-UnfollowedReason: TypeAlias = Literal["mapped", "ioUring", "unreadable"]
+UnfollowedReason: TypeAlias = Literal["mapped", "ioUring", "unreadable", "outsidePath"]
 
 
 class UnfollowedFile(msgspec.Struct, frozen=True, rename="camel"):
-    """A file that `loseUnsynced` leaves alone, because it cannot see its writes or its syncs."""
+    """A file that `loseUnsynced` leaves alone, although it may hold data."""
 
     path: str
     reason: UnfollowedReason

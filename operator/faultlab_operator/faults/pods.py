@@ -32,6 +32,8 @@ class PodLocation:
     """False while the container waits to be restarted."""
     volumes: tuple[str, ...] = ()
     """The mount paths of the container's writable volumes that belong to the pod and not to the node."""
+    writable_mounts: tuple[str, ...] = ()
+    """The mount paths of all its writable volumes."""
     has_memory_limit: bool = False
     other_containers: tuple[tuple[str, PodRef], ...] = ()
     """The pod's other containers that have been started, each with its name."""
@@ -104,6 +106,7 @@ def locate_container(pod: Mapping[str, Any], container: str | None = None) -> Po
         addresses,
         is_running=not ("waiting" in state or "terminated" in state),
         volumes=_list_own_volumes(pod, spec),
+        writable_mounts=tuple(_map_writable_mounts(spec)),
         has_memory_limit="memory" in ((spec.get("resources") or {}).get("limits") or {}),
         other_containers=tuple(others),
         containers=tuple(list_containers(pod)),
@@ -123,12 +126,16 @@ def _list_own_volumes(pod: Mapping[str, Any], container: Mapping[str, Any]) -> t
     """Returns the paths at which the container mounts writable emptyDir, PVC or ephemeral volumes."""
     kinds = {"emptyDir", "persistentVolumeClaim", "ephemeral"}
     own = {volume["name"] for volume in pod["spec"].get("volumes") or () if kinds & volume.keys()}
-    mounts = container.get("volumeMounts") or ()
-    return tuple(
-        posixpath.normpath(f"/{mount['mountPath'].lstrip('/')}")
-        for mount in mounts
-        if mount["name"] in own and not mount.get("readOnly")
-    )
+    return tuple(path for path, name in _map_writable_mounts(container).items() if name in own)
+
+
+def _map_writable_mounts(container: Mapping[str, Any]) -> dict[str, str]:
+    """Returns the name of each volume that the container mounts for writing, by its mount path."""
+    return {
+        posixpath.normpath(f"/{mount['mountPath'].lstrip('/')}"): mount["name"]
+        for mount in container.get("volumeMounts") or ()
+        if not mount.get("readOnly")
+    }
 
 
 def get_addresses(pod: Mapping[str, Any]) -> tuple[str, ...]:

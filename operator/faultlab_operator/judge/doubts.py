@@ -355,10 +355,19 @@ FINAL_READS_UNANSWERED: Final = Doubt(
 
 WRITES_NOT_FOLLOWED: Final = Doubt(
     name="writesNotFollowed",
-    condition="`loseUnsynced` could follow none of the files of a pod, and no check found damage.",
-    template="{fault} could not lose anything on {pods}, because the lab cannot follow the writes to "
-    "{files}: {remedy}",
-    remedy="let the store use ordinary writes instead of mapped files or io_uring, if it has such a setting",
+    condition="`loseUnsynced` could not follow a file, or a pod wrote to a volume outside `path`, and no "
+    "check found damage.",
+    template="{fault} may have spared data on {pods}, because the lab cannot follow the writes to {files}: "
+    "{remedy}",
+    remedy="let `path` cover all of the store's data, list files without data in the fault's `exclude`, or "
+    "let the store use ordinary writes instead of mapped files or io_uring",
+    invalidates=True,
+)
+NO_CRASH: Final = Doubt(
+    name="noCrash",
+    condition="No container crashed under `loseUnsynced`, and no check found damage.",
+    template="{fault} could not lose anything, because none of its containers crashed: {remedy}",
+    remedy="add a ProcessFault that kills one of them while the fault lasts",
     invalidates=True,
 )
 NEVER_SERVED: Final = Doubt(

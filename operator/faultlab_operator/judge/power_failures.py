@@ -20,11 +20,12 @@ _UNFOLLOWED_REASONS: Final = {
     "mapped": "mapped into memory",
     "ioUring": "may be written or synced through io_uring",
     "unreadable": "the agent may not read it",
+    "outsidePath": "on a volume outside the fault's path",
 }
 
 
 def find_unfollowed_write_doubts(record: RunRecord, checks: Sequence[CheckRecord]) -> list[Reason]:
-    """Returns a doubt for each fault whose power failure could follow the writes to no file of some pod.
+    """Returns a doubt for each fault whose power failure left a file alone, or met no crash.
 
     Returns none if a check shows damage anyway.
     """
@@ -32,13 +33,15 @@ def find_unfollowed_write_doubts(record: RunRecord, checks: Sequence[CheckRecord
         return []
     reasons: list[Reason] = []
     for fault in record.faults:
-        if missed := [failure for failure in fault.power_failures if failure.followed_none]:
+        if missed := [failure for failure in fault.power_failures if failure.unfollowed]:
             pods = _format_first_few([failure.pod for failure in missed])
             reasons.append(
                 doubts.WRITES_NOT_FOLLOWED.make_reason(
                     fault=fault.name, pods=pods, files=_format_files(missed)
                 )
             )
+        if fault.power_failures and not any(failure.crashes for failure in fault.power_failures):
+            reasons.append(doubts.NO_CRASH.make_reason(fault=fault.name))
     return reasons
 
 
@@ -51,11 +54,11 @@ def _shows_damage(check: CheckRecord) -> bool:
 
 
 def _format_files(failures: Sequence[PowerFailure]) -> str:
-    """Lists the first few files that the failures could not follow, with reasons, or says "its files"."""
+    """Lists the first few files that the failures could not follow, with reasons."""
     files: list[str] = []
     for failure in failures:
         files += [f"{file.path} ({_explain_unfollowed(file.reason)})" for file in failure.unfollowed]
-    return _format_first_few(list(dict.fromkeys(files))) if files else "its files"
+    return _format_first_few(list(dict.fromkeys(files)))
 
 
 def _format_first_few(items: Sequence[str]) -> str:

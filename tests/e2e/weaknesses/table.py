@@ -30,7 +30,14 @@ PAUSE_STOCK = fault("ProcessFault", target=STOCK, action="pause")
 KILL_STOCK = fault("ProcessFault", target=STOCK, action="kill")
 KILL_CACHE = fault("ProcessFault", target=CACHE, action="kill")
 POWER_FAILURE = (
-    fault("DiskFault", duration="10s", target=CACHE, action={"loseUnsynced": True}, path="/data"),
+    fault(
+        "DiskFault",
+        duration="10s",
+        target=CACHE,
+        action={"loseUnsynced": True},
+        path="/data",
+        exclude=["/data/index"],
+    ),
     fault("ProcessFault", "4s", "7s", target=CACHE, action="kill", restartAfter="500ms"),
 )
 PROXY = (idler("proxy", PYTHON, 15001),)

@@ -4,12 +4,12 @@ import msgspec
 
 
 class FileLeftAlone(msgspec.Struct, frozen=True, rename="camel"):
-    """A file whose writes or syncs the lab cannot see."""
+    """A file that may hold data, and of which the lab dropped nothing."""
 
     path: str
     """The path as the container names it. It is the user's text."""
     reason: str
-    """`mapped`, `ioUring` or `unreadable`; a later release may add others."""
+    """`mapped`, `ioUring`, `unreadable` or `outsidePath`; a later release may add others."""
 
 
 class PowerFailure(msgspec.Struct, frozen=True, rename="camel"):
@@ -19,7 +19,5 @@ class PowerFailure(msgspec.Struct, frozen=True, rename="camel"):
     crashes: int = 0
     dropped_writes: int = 0
     dropped_bytes: int = 0
-    followed_none: bool = False
-    """Whether it had files that the lab left alone, and no other that a crash could have damaged."""
     unfollowed: tuple[FileLeftAlone, ...] = ()
-    """The first few of those files."""
+    """The first few of the files that the lab left alone."""

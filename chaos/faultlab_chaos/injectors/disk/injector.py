@@ -71,7 +71,11 @@ class DiskInjector(TracedInjector[DiskInjection]):
         """Returns the name and arguments of the tracer effect that performs the action on one pod."""
         seed = injection.seed + zlib.crc32(pod.name.encode())
         if injection.action == "loseUnsynced":
-            return "loseUnsynced", {"path": injection.path}
+            return "loseUnsynced", {
+                "path": injection.path,
+                "exclude": injection.exclude,
+                "volumes": injection.volumes.get(pod.name, ()),
+            }
         if injection.action == "flipBits":
             return "flipBits", {
                 "path": injection.path,

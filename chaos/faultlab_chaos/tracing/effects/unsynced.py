@@ -2,16 +2,14 @@
 
 Each write is recorded in an undo log, and is removed from it when its file is synced. Synced data must never
 be lost. So where the tracer cannot see a file's writes or its syncs, it leaves the file alone and reports it.
-
-The counter `followedFiles` counts the files that were written and never had to be left alone, and
-`followedCrashes` counts the crashes that could have lost something.
+It also reports the files that are written on a volume outside the path, from which a store may recover.
 """
 
 import errno
 import mmap
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from faultlab_chaos.tracing import syscalls
@@ -26,7 +24,7 @@ from faultlab_chaos.tracing.syscalls import Call, Inode, OpenFile, look_up_numbe
 
 MAX_REPORTED = 8
 """The same limit as `wire.MAX_UNFOLLOWED`, which the worker cannot import."""
-MAPPED, IO_URING, UNREADABLE = "mapped", "ioUring", "unreadable"
+MAPPED, IO_URING, UNREADABLE, OUTSIDE_PATH = "mapped", "ioUring", "unreadable", "outsidePath"
 """The values of `wire.UnfollowedReason`."""
 _MAX_REMEMBERED = 4096
 _SCAN_EVERY_S = 1.0
@@ -46,20 +44,23 @@ _CHANGES_MAPPING = _PROTECTS | _MUNMAP | look_up_numbers("mremap")
 
 
 class LoseUnsynced(Effect):
-    """Records the unsynced writes to files under `path`, and undoes them if the container crashes."""
+    """Records the unsynced writes to files under `path`, and undoes them if the container crashes.
 
-    def __init__(self, process: int, path: str) -> None:
+    Files that match a pattern in `exclude` lose nothing and are not reported. `volumes` are mount points.
+    """
+
+    def __init__(self, process: int, path: str, exclude: Sequence[str], volumes: Sequence[str]) -> None:
         super().__init__(process)
         self.problem = f"it has not written to a file under {path} yet"
         self._path = path
+        self._exclude = exclude
+        self._volumes = tuple(f"{volume}/" for volume in volumes)
         self._log = UndoLog()
         self._mappings = KnownMappings()
         self._syncing: dict[int, tuple[Inode, int | None]] = {}
         """The sync that each thread is in, as the file and the last entry that it covers (None for all)."""
         self._writing: dict[int, dict[int, Entry]] = {}
         """The entries of the write that each thread is in, by their index in the call."""
-        self._followed: set[Inode] = set()
-        self._unfollowed: set[Inode] = set()
         self._reported: set[str] = set()
         self._left_alone: dict[Inode, str] = {}
         """The files of which nothing is undone, with the reason."""
@@ -140,10 +141,7 @@ class LoseUnsynced(Effect):
         if exit_code == 0:
             return
         self.counters["crashes"] += 1
-        losses = self._log.undo()
-        if losses or self._followed:
-            self.counters["followedCrashes"] += 1
-        for loss in losses:
+        for loss in self._log.undo():
             self.counters["lostWrites"] += loss.writes
             self.counters["lostBytes"] += loss.length
             self.damage.append(
@@ -203,14 +201,15 @@ class LoseUnsynced(Effect):
         path = write.file.path
         if not write.length or (write.offset or 0) < 0:
             return False
-        if not matches_path(path, self._path):
+        if self._is_excluded(path) or not matches_path(path, self._path):
             self._log.keep(inode)
+            self._report_unfollowed(path, OUTSIDE_PATH)
             return False
         self.problem = ""
         self.counters["writes"] += 1
 
         if reason := self._all_left_alone or self._left_alone.get(inode):
-            self._report_unfollowed(inode, path, reason)
+            self._report_unfollowed(path, reason)
             return False
         if inode in self._mappings.writable:
             if self._mappings.outdated:
@@ -220,10 +219,6 @@ class LoseUnsynced(Effect):
             if self._all_left_alone or self._mappings.can_write(inode, byte_range):
                 self._log.keep_range(inode, byte_range)
                 return False
-
-        if inode not in self._unfollowed and len(self._followed) < _MAX_REMEMBERED:
-            self._followed.add(inode)
-            self.counters["followedFiles"] = len(self._followed)
         return True
 
     def _record(self, inode: Inode, write: Write) -> Entry | None:
@@ -360,7 +355,7 @@ class LoseUnsynced(Effect):
         """
         path, byte_range = self._mappings.writable[inode]
         self._log.keep_range(inode, byte_range)
-        self._report_unfollowed(inode, path, MAPPED)
+        self._report_unfollowed(path, MAPPED)
 
     def _scan(self) -> None:
         """Finds what no intercepted call has shown, such as mappings and rings from before the fault.
@@ -390,7 +385,7 @@ class LoseUnsynced(Effect):
         Stops following all files once more than `_MAX_REMEMBERED` are left alone.
         """
         self._log.keep(inode)
-        self._report_unfollowed(inode, path, reason)
+        self._report_unfollowed(path, reason)
         self._left_alone[inode] = reason
         if len(self._left_alone) > _MAX_REMEMBERED:
             self._leave_all_alone(reason)
@@ -404,31 +399,32 @@ class LoseUnsynced(Effect):
         if self._all_left_alone:
             return
         self._all_left_alone = reason
-        for inode, path, _ in self._log.list_files():
-            self._report_unfollowed(inode, path, reason)
+        for _, path, _ in self._log.list_files():
+            self._report_unfollowed(path, reason)
         self._log.keep_all()
-        self._followed.clear()
-        self.counters["followedFiles"] = 0
         self._report_open_files()
 
     def _report_open_files(self) -> None:
-        """Reports every matching file that the container has open for writing as unfollowed."""
+        """Reports every file that the container has open for writing as unfollowed."""
         for process in read_process_tree(self.process):
             for file in syscalls.list_open_files(process):
                 with suppress(OSError):
                     if file.path and file.position_and_flags[1] & os.O_ACCMODE != os.O_RDONLY:
-                        self._report_unfollowed(read_inode(file.link), file.path, self._all_left_alone)
+                        self._report_unfollowed(file.path, self._all_left_alone)
 
-    def _report_unfollowed(self, inode: Inode, path: str, reason: str) -> None:
-        """Counts a matching file as unfollowed, and reports its path once, with the reason."""
-        if not matches_path(path, self._path):
+    def _is_excluded(self, path: str) -> bool:
+        return any(matches_path(path, pattern) for pattern in self._exclude)
+
+    def _report_unfollowed(self, path: str, reason: str) -> None:
+        """Reports a file once, if it is under the fault's path or on a volume, and is not excluded."""
+        if self._is_excluded(path):
             return
-        self.problem = ""  # The fault does all that it can. Whether that is enough is for the judge to say.
-        if len(self._unfollowed) < _MAX_REMEMBERED:
-            self._unfollowed.add(inode)
-        self._followed.discard(inode)
-        self.counters["followedFiles"] = len(self._followed)
-        self.counters["unfollowedFiles"] = len(self._unfollowed)
+        if matches_path(path, self._path):
+            self.problem = ""  # The fault does all that it can. The judge says whether that is enough.
+        elif f"{path}/".startswith(self._volumes) and not path.endswith(" (deleted)"):
+            reason = OUTSIDE_PATH
+        else:
+            return
         if path not in self._reported and len(self._reported) < MAX_REPORTED:
             self._reported.add(path)
             self.unfollowed.append({"path": to_printable(path), "reason": reason})

@@ -393,6 +393,17 @@ spec:
                   rule: self.matches('^/[ -~]*$')
                 description: A file, directory or shell pattern in the container; all files by default.
                   Links are resolved, and * also matches /.
+              exclude:
+                items:
+                  maxLength: 255
+                  type: string
+                  x-kubernetes-validations:
+                  - message: write an absolute path in the container, such as /data or /data/*.log
+                    rule: self.matches('^/[ -~]*$')
+                maxItems: 16
+                type: array
+                description: 'For loseUnsynced: files that hold no data of their own, such as a mapped
+                  index or a text log, written like `path`. They lose nothing, and do not make a run Inconclusive.'
               percent:
                 maximum: 100
                 minimum: 1
@@ -432,6 +443,8 @@ spec:
               rule: '!has(self.action.flipBits) || has(self.path)'
             - message: 'every belongs to the action flipBits: write that, or leave every out'
               rule: '!has(self.every) || has(self.action.flipBits)'
+            - message: 'exclude belongs to the action loseUnsynced: write that, or leave exclude out'
+              rule: '!has(self.exclude) || self.action.loseUnsynced'
             - message: write a path without .., such as /data
               rule: '!has(self.path) || !self.path.contains(''..'')'
             - message: 'every must be from 100ms to 1h: write for example every: 200ms'
@@ -925,8 +938,7 @@ spec:
                 description: 'For loseUnsynced: the first 8 files of each member whose writes the lab
                   cannot follow.'
                 items:
-                  description: A file that loseUnsynced left alone, because the lab cannot see its writes
-                    or its syncs.
+                  description: A file that loseUnsynced left alone, although it may hold data.
                   properties:
                     member:
                       description: The member whose file it is.
@@ -938,11 +950,12 @@ spec:
                       type: string
                     reason:
                       description: The file has a writable shared mapping, io_uring may write or sync
-                        it, or the agent may not read it.
+                        it, the agent may not read it, or it was written on a volume outside `path`.
                       enum:
                       - mapped
                       - ioUring
                       - unreadable
+                      - outsidePath
                       type: string
                   required:
                   - member
@@ -980,9 +993,10 @@ spec:
             && self.spec.action == oldSelf.spec.action : !has(oldSelf.spec.action)) && (has(self.spec.calls)
             ? has(oldSelf.spec.calls) && self.spec.calls == oldSelf.spec.calls : !has(oldSelf.spec.calls))
             && (has(self.spec.path) ? has(oldSelf.spec.path) && self.spec.path == oldSelf.spec.path :
-            !has(oldSelf.spec.path)) && (has(self.spec.percent) ? has(oldSelf.spec.percent) && self.spec.percent
-            == oldSelf.spec.percent : !has(oldSelf.spec.percent)) && (has(self.spec.every) ? has(oldSelf.spec.every)
-            && self.spec.every == oldSelf.spec.every : !has(oldSelf.spec.every))'
+            !has(oldSelf.spec.path)) && (has(self.spec.exclude) ? has(oldSelf.spec.exclude) && self.spec.exclude
+            == oldSelf.spec.exclude : !has(oldSelf.spec.exclude)) && (has(self.spec.percent) ? has(oldSelf.spec.percent)
+            && self.spec.percent == oldSelf.spec.percent : !has(oldSelf.spec.percent)) && (has(self.spec.every)
+            ? has(oldSelf.spec.every) && self.spec.every == oldSelf.spec.every : !has(oldSelf.spec.every))'
           message: 'except for paused, a fault cannot be changed once it exists: delete it (which heals
             it) and create another'
     subresources:

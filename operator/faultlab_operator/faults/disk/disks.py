@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from faultlab.text import format_count
+from faultlab.text import format_count, join_names
 from faultlab_chaos.contract.wire import AnyInjection, DiskInjection, PodRef
 from faultlab_operator.common.formatting import label_with_containers
 from faultlab_operator.faults.contract import LEASE_MS, Scope, Verb
@@ -70,7 +70,8 @@ def _make_injection(
     if spec.error:
         return replace(common, action="error", error=spec.error)
     if action.lose_unsynced:
-        return replace(common, action="loseUnsynced")
+        volumes = {ref.name: pods[ref.name].writable_mounts for ref in refs}
+        return replace(common, action="loseUnsynced", exclude=tuple(spec.exclude or ()), volumes=volumes)
     return replace(
         common,
         action="flipBits",
@@ -108,6 +109,8 @@ def choose_verb(fault: DiskFault) -> Verb:
         manner = "into a power failure"
     if spec.path and not action.flip_bits:
         manner = f"{manner} for the files in {spec.path}"
+    if spec.exclude:
+        manner = f"{manner}, except for {join_names(spec.exclude)}"
     do, does, done = (f"{form} {subject}" for form in forms)
     return Verb(do, does, done, f"{manner} {spec.timing}".strip())
 

@@ -80,6 +80,12 @@ class DiskFaultSpec(TriggeredSpec):
         description="A file, directory or shell pattern in the container; all files by default. Links are "
         "resolved, and * also matches /.",
     )
+    exclude: list[FilePattern] | None = Field(
+        default=None,
+        max_length=16,
+        description="For loseUnsynced: files that hold no data of their own, such as a mapped index or a "
+        "text log, written like `path`. They lose nothing, and do not make a run Inconclusive.",
+    )
     percent: int | None = Field(
         default=None,
         ge=1,
@@ -103,6 +109,10 @@ class DiskFaultSpec(TriggeredSpec):
         Rule(
             "!has(self.every) || has(self.action.flipBits)",
             "every belongs to the action flipBits: write that, or leave every out",
+        ),
+        Rule(
+            "!has(self.exclude) || self.action.loseUnsynced",
+            "exclude belongs to the action loseUnsynced: write that, or leave exclude out",
         ),
         Rule("!has(self.path) || !self.path.contains('..')", "write a path without .., such as /data"),
         _make_duration_rule("every", "100ms"),
@@ -136,13 +146,13 @@ class FileDamage(Model):
 
 
 class UnfollowedFile(Model):
-    """A file that loseUnsynced left alone, because the lab cannot see its writes or its syncs."""
+    """A file that loseUnsynced left alone, although it may hold data."""
 
     member: StatusName = Field(description="The member whose file it is.")
     path: str = Field(max_length=255, description="The file's path.")
     reason: UnfollowedReason = Field(
-        description="The file has a writable shared mapping, io_uring may write or sync it, or the agent "
-        "may not read it."
+        description="The file has a writable shared mapping, io_uring may write or sync it, the agent "
+        "may not read it, or it was written on a volume outside `path`."
     )
 
 
@@ -215,14 +225,11 @@ class DiskFault(CountedFault):
     def _make_power_failure(self, member: str) -> PowerFailure:
         """Sums up a member's crashes, lost writes and unfollowed files from its counters."""
         totals = self.status.sum_counters(member)
-        # What a container writes after its restart does not make up for the crash before it.
-        followed = totals["followedCrashes" if totals["crashes"] else "followedFiles"]
         return PowerFailure(
             pod=member,
             crashes=int(totals["crashes"]),
             dropped_writes=int(totals["lostWrites"]),
             dropped_bytes=int(totals["lostBytes"]),
-            followed_none=bool(totals["unfollowedFiles"]) and not followed,
             unfollowed=tuple(
                 FileLeftAlone(file.path, file.reason) for file in self.status.list_unfollowed(member)
             ),

@@ -237,8 +237,6 @@ def test_a_writable_mapping_is_left_alone_and_named(store: Store, mapping: str, 
     state = store.crash()
     assert store.content()[:7] == b"maptten"
     assert set(state.unfollowed) == store.named("mapped", "log")
-    assert not state.counters.get("followedFiles")
-    assert "followedCrashes" not in state.counters
 
 
 @pytest.mark.slow
@@ -257,7 +255,7 @@ def test_writes_beside_a_mapping_are_still_lost(store: Store) -> None:
     store("(view := map_file(log))")
     store.begin()
     store("os.pwrite(log, b'lost', 3 * PAGE), store(view, b'map'), on_pages('msync', view, 4)")
-    assert store.crash().counters["followedCrashes"] == 1
+    store.crash()
     assert store.content() == b"map" + OLD[3:]
 
 
@@ -285,7 +283,29 @@ def test_only_a_few_files_are_named_and_only_those_under_the_path(store: Store) 
     store("[map_file(create(b'\\xff\\n%d.index' % number)) for number in range(20)]")
     state = store.crash()
     names = [f"??{number}.index" for number in range(wire.MAX_UNFOLLOWED)]
-    assert (set(state.unfollowed), state.counters["unfollowedFiles"]) == (store.named("mapped", *names), 20)
+    assert set(state.unfollowed) == store.named("mapped", *names)
+
+
+@pytest.mark.parametrize("write", ["os.write(other, b'new')", "store(map_file(other), b'new')"])
+@pytest.mark.parametrize("on_volume", [True, False])
+def test_a_write_outside_the_path_is_named_if_it_is_on_a_volume(
+    store: Store, write: str, on_volume: bool
+) -> None:
+    volume = str(store.node.folder if on_volume else store.node.folder / "oth")
+    store.fault = replace(store.fault, path="/*/log", volumes={store.program.pod.name: (volume,)})
+    store.begin()
+    store(f"os.write(log, b'lost'), {write}")
+    assert set(store.crash().unfollowed) == (store.named("outsidePath", "other") if on_volume else set())
+    assert (store.content("other")[:3], store.content()) == (b"new", OLD)
+
+
+def test_an_excluded_file_loses_nothing_and_is_not_named(store: Store) -> None:
+    volumes = {store.program.pod.name: (str(store.node.folder),)}
+    store.fault = replace(store.fault, exclude=("/*/other", "/*.index"), volumes=volumes)
+    store.begin()
+    store("os.write(log, b'lost'), os.write(other, b'new'), map_file(create('a.index'))")
+    assert not store.crash().unfollowed
+    assert (store.content("other")[:3], store.content()) == (b"new", OLD)
 
 
 def test_a_file_that_a_ring_writes_is_left_alone_and_named(store: Store) -> None:
@@ -295,7 +315,7 @@ def test_a_file_that_a_ring_writes_is_left_alone_and_named(store: Store) -> None
     store("through_ring('write', other, b'two', 3), os.pwrite(other, b'three', 6)")
     state = store.crash()
     assert (store.content("other")[:11], store.content()) == (b"onetwothree", OLD)
-    assert (set(state.unfollowed), state.counters["followedFiles"]) == (store.named("ioUring", "other"), 1)
+    assert set(state.unfollowed) == store.named("ioUring", "other")
 
 
 @pytest.mark.slow
@@ -317,7 +337,6 @@ def test_all_files_are_left_alone_where_a_ring_may_sync_unseen(
     state = store.crash()
     assert store.content()[:6] == b"onetwo"
     assert set(state.unfollowed) == store.named("ioUring", "log", "other")
-    assert not state.counters["followedFiles"]
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="root may open any file")
@@ -338,7 +357,7 @@ def test_a_file_whose_attribute_syncs_every_write_loses_nothing(store: Store) ->
             pytest.skip("this file system has no such attribute")
     store.begin()
     store("os.write(log, b'new')")
-    assert store.crash().counters["followedCrashes"] == 1
+    assert store.crash().counters["crashes"] == 1
     assert store.content()[:3] == b"new"
 
 

@@ -147,7 +147,7 @@ def test_memory_stress_without_a_limit_is_refused() -> None:
 
 async def test_a_power_failure_reports_its_bytes_and_names_each_unfollowed_file_once() -> None:
     case = Case({"action": {"loseUnsynced": True}})
-    counters = {"crashes": 1, "followedCrashes": 1, "lostWrites": 2, "lostBytes": 70, "unfollowedFiles": 6}
+    counters = {"crashes": 1, "lostWrites": 2, "lostBytes": 70}
     for series, first in ((1, 0), (1, 0), (2, 4)):
         files = tuple(UnfollowedFile(f"/data/{number}", "mapped") for number in range(first, first + 6))
         await case.prove(series=series, counters=counters, unfollowed=files)
@@ -155,27 +155,25 @@ async def test_a_power_failure_reports_its_bytes_and_names_each_unfollowed_file_
     assert (status.dropped_bytes, [file.path for file in status.unfollowed]) == (140, named)
     assert_mentions(status.measured, "cannot follow", "/data/0", "other files")
     left_alone = tuple(FileLeftAlone(path, "mapped") for path in named)
-    assert observe_fault(case.fault).record.power_failures == (
-        PowerFailure("demo-0", 2, 4, 140, False, left_alone),
-    )
+    assert observe_fault(case.fault).record.power_failures == (PowerFailure("demo-0", 2, 4, 140, left_alone),)
 
 
-@pytest.mark.parametrize(
-    ("counters", "followed_none"),
-    [
-        ({"unfollowedFiles": 1}, True),
-        ({"unfollowedFiles": 1, "followedFiles": 1}, False),
-        ({"unfollowedFiles": 1, "followedFiles": 1, "crashes": 1}, True),
-        ({"writes": 9, "crashes": 1}, False),
-    ],
-    ids=["only mapped", "also written", "written only after the crash", "earlier agent"],
-)
-async def test_a_power_failure_followed_none_if_no_crash_could_lose_anything(
-    counters: dict[str, float], followed_none: bool
-) -> None:
-    case = Case({"action": {"loseUnsynced": True}})
-    await case.prove(counters=counters)
-    assert [failure.followed_none for failure in case.fault.power_failures] == [followed_none]
+def test_a_power_failure_watches_every_writable_mount_and_passes_its_exclusions_on() -> None:
+    case = Case({"action": {"loseUnsynced": True}, "exclude": ["/data/*-shm"]})
+    mounts = [
+        {"name": "host", "mountPath": "/wal/"},
+        {"name": "code", "mountPath": "/code", "readOnly": True},
+    ]
+    pod = {
+        "metadata": {"name": "demo-0", "namespace": "lab", "uid": "1"},
+        "spec": {"nodeName": "node", "containers": [{"name": "store", "volumeMounts": mounts}]},
+        "status": {
+            "podIP": "192.0.2.1",
+            "containerStatuses": [{"name": "store", "containerID": "embedded://1"}],
+        },
+    }
+    (injection,) = FAULTS["DiskFault"].injections(case.fault, {"demo-0": locate_container(pod)}).values()
+    assert (injection.volumes, injection.exclude) == ({"demo-0": ("/wal",)}, ("/data/*-shm",))
 
 
 @pytest.mark.parametrize("action", [{"loseUnsynced": True}, {"slow": "1s"}, {"full": True}, {"flipBits": 1}])

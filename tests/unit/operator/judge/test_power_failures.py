@@ -3,6 +3,7 @@
 from datetime import timedelta
 from pathlib import Path
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -22,8 +23,10 @@ ERRORS = '{check: errorRate, during: fault, atMost: "0.01"}'
 ERRORS_EXPECTED = '{anomaly: errorRateTooHigh, during: fault, atMost: "0.01"}'
 SOUND, BROKEN = (lambda *_: OK), between(BEGINS, HEALED, REFUSED)
 INDEX = (FileLeftAlone("/data/<b>{remedy}[red]", "mapped"),)
-SYNCED = PowerFailure("cache-0", crashes=1, unfollowed=INDEX)
-MAPPED = PowerFailure("cache-1", crashes=1, followed_none=True, unfollowed=INDEX)
+SYNCED = PowerFailure("cache-0", crashes=1)
+SPARED = PowerFailure("cache-2")
+OUTSIDE = PowerFailure("cache-0", 1, 9, 90, (FileLeftAlone("/wal/1", "outsidePath"),))
+MAPPED = PowerFailure("cache-1", crashes=1, unfollowed=INDEX)
 
 
 def run_with(failures, service=SOUND, expect=ERRORS, **fields):
@@ -34,21 +37,29 @@ def run_with(failures, service=SOUND, expect=ERRORS, **fields):
 
 
 @pytest.mark.parametrize(
-    ("failures", "service", "expect", "verdict"),
+    ("failures", "service", "expect", "verdict", "doubts"),
     [
-        ((), SOUND, ERRORS, "Pass"),
-        ((SYNCED,), SOUND, ERRORS, "Pass"),
-        ((SYNCED, MAPPED), SOUND, ERRORS, "Inconclusive"),
-        ((MAPPED,), BROKEN, ERRORS, "Fail"),
-        ((MAPPED,), SOUND, ERRORS_EXPECTED, "Inconclusive"),
+        ((), SOUND, ERRORS, "Pass", ()),
+        ((SYNCED, SPARED), SOUND, ERRORS, "Pass", ()),
+        ((SPARED,), SOUND, ERRORS, "Inconclusive", ("noCrash",)),
+        ((SYNCED, MAPPED), SOUND, ERRORS, "Inconclusive", ("writesNotFollowed",)),
+        ((OUTSIDE,), SOUND, ERRORS, "Inconclusive", ("writesNotFollowed",)),
+        ((MAPPED,), BROKEN, ERRORS, "Fail", ()),
+        ((MAPPED,), SOUND, ERRORS_EXPECTED, "Inconclusive", ("writesNotFollowed",)),
     ],
-    ids=["stored run", "synced all", "one pod only maps", "damage shown", "anomaly could not occur"],
+    ids=["stored run", "synced all", "no crash", "mapped", "lost some", "damage shown", "anomaly impossible"],
 )
 @pytest.mark.slow
-def test_only_a_pod_without_a_followed_file_spoils_a_run(tmp_path: Path, failures, service, expect, verdict):
+def test_a_power_failure_that_may_have_spared_data_is_inconclusive(
+    tmp_path: Path, failures, service, expect, verdict, doubts
+):
     document = judged(run_with(failures, service, expect), tmp_path)
-    assert document.verdict == verdict
-    assert document.doubts == (("writesNotFollowed",) if verdict == "Inconclusive" else ())
+    assert (document.verdict, document.doubts) == (verdict, doubts)
+
+
+def test_a_record_of_an_earlier_release_still_loads() -> None:
+    stored = b'{"pod": "cache-0", "crashes": 1, "followedNone": false}'
+    assert msgspec.json.decode(stored, type=PowerFailure) == SYNCED
 
 
 @pytest.mark.slow
