@@ -120,7 +120,7 @@ class KubernetesEnvironment:
             elif scenario.status.phase == "Check":
                 await hook.close(is_over=True)
         document = run.read_verdict()
-        faults = observation.observe_faults(scenario, cache)
+        faults = observation.observe_faults(scenario, cache, run.parsed_faults)
         if (scenario.status.phase or "Pending") != "Pending":
             run.diagnostics.observe(run.collector.systems, faults.values())
         if scenario.status.phase == "WarmUp":

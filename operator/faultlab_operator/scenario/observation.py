@@ -34,6 +34,9 @@ from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile
 CANNOT_START: Final = ("ChildRefused", "PodCannotStart")
 """The reasons of a LoadTest that waits for more than a normal start."""
 
+ParsedFaults = dict[Key, tuple[Mapping[str, Any], ObservedFault | None]]
+"""Each fault of one run as it was last seen, with the state that was derived from it."""
+
 
 class PlainObject(NamedTuple):
     """An object of one of Kubernetes' own kinds."""
@@ -115,17 +118,24 @@ def _load_profile(scenario: Scenario, cache: Cache) -> LoadProfile:
     return SYSTEMS[key.kind].clients.load_profile(system.get("spec") or {})
 
 
-def observe_faults(scenario: Scenario, cache: Cache) -> dict[str, ObservedFault]:
-    """Returns the state of each of the run's faults that exists, by name."""
+def observe_faults(
+    scenario: Scenario, cache: Cache, parsed: ParsedFaults | None = None
+) -> dict[str, ObservedFault]:
+    """Returns the state of each of the run's faults that exists, by name.
+
+    Only those that have changed since they were put into `parsed` are parsed again.
+    """
+    parsed = {} if parsed is None else parsed
     faults: dict[str, ObservedFault] = {}
     for key in list_fault_keys(scenario):
         obj = cache.get(*key)
-        if (
-            obj is not None
-            and classify_ownership(obj, scenario, cache) == "ours"
-            and (fault := parse_fault(obj))
-        ):
-            faults[key.name] = observe_fault(fault)
+        if obj is None:
+            continue
+        if key not in parsed or parsed[key][0] is not obj:  # The cache never changes an object in place.
+            fault = parse_fault(obj) if classify_ownership(obj, scenario, cache) == "ours" else None
+            parsed[key] = (obj, None if fault is None else observe_fault(fault))
+        if (observed := parsed[key][1]) is not None:
+            faults[key.name] = observed
     return faults
 
 

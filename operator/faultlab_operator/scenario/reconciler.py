@@ -29,7 +29,7 @@ from faultlab_operator.scenario.kubernetes import KubernetesEnvironment
 from faultlab_operator.scenario.other_loads import choose_load_name
 from faultlab_operator.scenario.phases import Step, plan, should_clean_up
 from faultlab_operator.scenario.progress import build_report_url, read_progress, set_progress, set_verdict
-from faultlab_operator.scenario.resource import MAX_WARNINGS, Scenario, ScenarioStatus
+from faultlab_operator.scenario.resource import MAX_WARNINGS, Scenario, ScenarioSpec, ScenarioStatus
 from faultlab_operator.scenario.retention import make_initial_summary
 from faultlab_operator.scenario.run import OngoingRun
 from faultlab_operator.scenario.wait_reasons import describe_unready_systems
@@ -55,6 +55,8 @@ class ScenarioReconciler:
         self._runs: dict[str, OngoingRun] = {}
         """The runs in progress, by scenario uid."""
         self._uids: dict[Key, str] = {}
+        self._specs: dict[Key, tuple[object, ScenarioSpec]] = {}
+        """The spec of each running Scenario as written and as parsed, since timelines are slow to parse."""
 
     async def close(self) -> None:
         """Stops the runs' background work. The runs themselves go on with the next operator."""
@@ -69,18 +71,20 @@ class ScenarioReconciler:
         obj = self._services.cache.get(KIND, key.namespace, key.name)
         uid = None if obj is None else obj["metadata"].get("uid")
         before = self._uids.pop(key, None)
+        written, spec = self._specs.pop(key, (None, None))
         if before is not None and before != uid:
             await self._close_run(before)
         if obj is None or obj["metadata"].get("deletionTimestamp"):
             return None
         try:
-            scenario = Scenario.parse(obj)
+            scenario = Scenario.parse({**obj, "spec": spec} if spec and written == obj.get("spec") else obj)
         except ValidationError as error:
             raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
         self._uids[key] = scenario.metadata.uid
         if scenario.status.phase == "Done":
             await self._close_run(scenario.metadata.uid)
             return await self._retry_cleanup(scenario)
+        self._specs[key] = (obj["spec"], scenario.spec)
         return await self._advance(scenario)
 
     async def _advance(self, scenario: Scenario) -> float | None:

@@ -71,7 +71,7 @@ from faultlab_operator.scenario.manifests import get_all_systems, get_load_name,
 from faultlab_operator.scenario.nemesis.abilities import describe_left_out, find_impossible_faults
 from faultlab_operator.scenario.nemesis.recovery import CatchUpCheck
 from faultlab_operator.scenario.nemesis.spec import Nemesis
-from faultlab_operator.scenario.observation import PlainObject, observe_faults
+from faultlab_operator.scenario.observation import ParsedFaults, PlainObject, observe_faults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run_record import (
     LoadInfo,
@@ -171,6 +171,7 @@ class OngoingRun:
         self._is_load_polled_fast = False
         self._has_awaited_background_traffic = False
         self._has_awaited_drain = False
+        self.parsed_faults: ParsedFaults = {}
         self._first_effects: dict[str, str] = {}
         """What each fault did when it began."""
         self._standbys: set[str] = set()

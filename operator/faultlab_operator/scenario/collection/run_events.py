@@ -62,7 +62,7 @@ def record_step(
     _record_changes(recorder, scenario, observed, now)
     _record_waiting(recorder, after, observed, now)
     for fault in observed.faults.values():
-        if recorder.recorded_faults.get(fault.record.name) != fault:
+        if recorder.recorded_faults.get(fault.record.name) is not fault:
             record_fault(recorder, fault, now)
             recorder.recorded_faults[fault.record.name] = fault
     _record_load(recorder, scenario, observed.load, now)
