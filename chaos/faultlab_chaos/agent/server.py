@@ -18,14 +18,12 @@ from aiohttp import web
 from faultlab_chaos.agent import capabilities
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.cpu import read_cpu
-from faultlab_chaos.agent.data_search import search_container
 from faultlab_chaos.agent.injections import InjectionManager
 from faultlab_chaos.agent.metrics import Metrics
 from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.agent.resource_usage import read_usage
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.cpu import ReadCpu
-from faultlab_chaos.contract.data_search import SearchContainer
 from faultlab_chaos.contract.errors import ChallengeStale, SignatureInvalid
 from faultlab_chaos.contract.metering import ReadMeters
 from faultlab_chaos.contract.observation import Observe
@@ -89,7 +87,6 @@ class Agent:
         self._latest_read: Future[InjectionsStatus] | None = None
         self._probe_thread = ThreadPoolExecutor(1, "probes")
         self._usage_thread = ThreadPoolExecutor(1, "usage")
-        self._search_thread = ThreadPoolExecutor(1, "search")
         self._probes = Probes(finder, self._probe_thread)
         self._finder = finder
         self._traffic = TrafficService(finder)
@@ -116,7 +113,6 @@ class Agent:
         app.router.add_post("/v1/cpu", _make_handler(ReadCpu, self._read_cpu))
         app.router.add_post("/v1/usage", _make_handler(ReadUsage, self._read_usage))
         app.router.add_post("/v1/worker", _make_handler(PodRef, self._find_worker))
-        app.router.add_post("/v1/data", _make_handler(SearchContainer, self._search_container))
         app.router.add_post("/v1/meter", _make_handler(ReadMeters, self._read_meters))
         app.router.add_post("/v1/counters", _make_handler(ReadCounters, self._read_counters))
         app.router.add_post("/v1/traffic/open", _make_handler(traffic.OpenReceivers, self._traffic.open))
@@ -176,7 +172,6 @@ class Agent:
         self._injection_thread.shutdown()
         self._probe_thread.shutdown()
         self._usage_thread.shutdown(cancel_futures=True)
-        self._search_thread.shutdown(wait=False, cancel_futures=True)
 
     def _start_capability_checks(self) -> asyncio.Task[Capabilities]:
         """Starts the capability checks once: early, but not while adopted leases await renewal."""
@@ -299,10 +294,6 @@ class Agent:
     async def _find_worker(self, pod: PodRef) -> msgspec.Struct:
         """Returns the container's busiest worker process, found in a worker thread."""
         return await asyncio.to_thread(find_worker, self._finder, pod)
-
-    async def _search_container(self, request: SearchContainer) -> msgspec.Struct:
-        """Returns a container's database files. A slow volume holds up only the thread of these searches."""
-        return await asyncio.wrap_future(self._search_thread.submit(search_container, self._finder, request))
 
     async def _read_meters(self, request: ReadMeters) -> msgspec.Struct:
         """Returns the traffic readings of the requested pods' meters, read in a worker thread."""

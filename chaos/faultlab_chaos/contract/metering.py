@@ -56,8 +56,6 @@ class Flow(msgspec.Struct, frozen=True, array_like=True):
     """`tcp`, `udp`, or empty for any other."""
     payload_bytes: int = 0
     """The total size of these messages."""
-    is_http: bool = False
-    """Whether one of them began like an HTTP/1 response."""
 
 
 class MeterReading(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):

@@ -26,7 +26,6 @@ _EPHEMERAL: Final = range(32_768, 65_536)
 _DNS: Final = 53
 _ACK: Final = 0x10
 _SCRAPE_REQUEST: Final = re.compile(rb"GET (/[\w.-]+)*/(metrics|prometheus)[ /?]")
-_HTTP_RESPONSE: Final = b"HTTP/1."
 _PORTS: Final = struct.Struct("!HH")
 _TCP: Final = struct.Struct("!4xI4xBB")
 
@@ -46,7 +45,6 @@ class FlowCounts:
     """Messages by whether the pod sent them, and by size."""
     connections: set["_Connection"] = field(default_factory=set)
     payload_bytes: int = 0
-    is_http: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -148,8 +146,6 @@ class MessageCounter:
         if not connection.size:
             connection.sent = packet.sent
             connection.began_s = packet.time_s
-            if packet.head[payload_at : payload_at + len(_HTTP_RESPONSE)] == _HTTP_RESPONSE:
-                self._flows[connection.flow].is_http = True
             if _SCRAPE_REQUEST.match(packet.head, payload_at):
                 connection.scraper = packet.sent
             elif connection.scraper == packet.sent:

@@ -116,11 +116,7 @@ def _take_reading(meter: _Meter) -> MeterReading:
         peer = _format_peer(key.address)
         connections = len(flow.connections) or 1
         payload_bytes = round(flow.payload_bytes * scale)
-        flows.append(
-            Flow(
-                peer, key.port, key.is_client, counts, connections, key.protocol, payload_bytes, flow.is_http
-            )
-        )
+        flows.append(Flow(peer, key.port, key.is_client, counts, connections, key.protocol, payload_bytes))
     return MeterReading(tuple(flows), is_sample=missed > 0)
 
 

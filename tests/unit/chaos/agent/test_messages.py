@@ -37,13 +37,6 @@ def test_many_sizes_and_connections_lose_no_message():
     assert (len(found), found[OTHER_SIZE]) == (MAX_SIZES + 1, count - MAX_SIZES)
 
 
-def test_a_flow_is_http_only_if_a_message_begins_like_a_response():
-    for payload, is_http in ((b"HTTP/1.1 200 OK", True), (b"+OK HTTP/1.1", False)):
-        packet = segment(1, 0, len(payload))
-        (flow,) = MessageCounter().count([packet._replace(head=packet.head + payload)], 100).values()
-        assert flow.is_http == is_http
-
-
 def test_a_flow_knows_how_many_connections_carried_it():
     packets = [segment(second, 6 * second, 6, port) for second in (1, 2) for port in (40_000, 40_001, 40_002)]
     (flow,) = MessageCounter().count(packets, 100).values()
