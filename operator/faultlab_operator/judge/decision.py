@@ -20,7 +20,7 @@ from faultlab_operator.judge.fault_hooks import find_kind_doubts
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.own_client.assertions import check_client_assertions
-from faultlab_operator.judge.power_failures import find_unfollowed_write_doubts
+from faultlab_operator.judge.power_failures import find_power_failure_doubts
 from faultlab_operator.judge.replaced_pods import find_unrecovered_faults
 from faultlab_operator.judge.starvation import find_busy_machine_doubts
 from faultlab_operator.judge.steady.audits import check_audits
@@ -80,7 +80,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     if not any(check.check == AUDIT.name for check in checks):
         checks += audits
     # These doubts come last, because they depend on the checks' results.
-    doubts += (*find_unfollowed_write_doubts(record, checks), *find_busy_machine_doubts(checks))
+    doubts += (*find_power_failure_doubts(record, checks), *find_busy_machine_doubts(checks))
     return Decision(
         verdict=_choose_verdict(record, checks, doubts),
         checks=tuple(checks),

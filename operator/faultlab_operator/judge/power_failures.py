@@ -24,7 +24,7 @@ _UNFOLLOWED_REASONS: Final = {
 }
 
 
-def find_unfollowed_write_doubts(record: RunRecord, checks: Sequence[CheckRecord]) -> list[Reason]:
+def find_power_failure_doubts(record: RunRecord, checks: Sequence[CheckRecord]) -> list[Reason]:
     """Returns a doubt for each fault whose power failure left a file alone, or met no crash.
 
     Returns none if a check shows damage anyway.

@@ -12,7 +12,7 @@ from faultlab.contract.run import CheckRecord, FaultRecord
 from faultlab.contract.summary import Damage
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.judge.loaded_run import load_run
-from faultlab_operator.judge.power_failures import find_unfollowed_write_doubts
+from faultlab_operator.judge.power_failures import find_power_failure_doubts
 from faultlab_operator.report.page import render_report
 
 from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, REFUSED, between, service_run
@@ -75,7 +75,7 @@ def test_an_expected_loss_raises_no_doubt_and_expected_errors_show_no_loss(check
     anomaly_record = CheckRecord(
         check, "pass", 1, 0.0, check=check, anomaly="it", damage=Damage(1, "count", "it")
     )
-    assert bool(find_unfollowed_write_doubts(run_with((MAPPED,)).record, [anomaly_record])) != stands
+    assert bool(find_power_failure_doubts(run_with((MAPPED,)).record, [anomaly_record])) != stands
 
 
 @pytest.mark.slow

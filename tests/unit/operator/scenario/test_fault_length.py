@@ -93,7 +93,7 @@ def test_a_load_that_reports_no_rate_is_taken_at_the_written_one() -> None:
 
 def test_an_extension_delays_later_faults_and_the_timeout() -> None:
     scenario = spec(timeline=[entry(extendUpTo="1m"), entry("8s")], timeout="20s")
-    seen = observe(25, first_fault("1m"))
+    seen = observe(25, replace(first_fault("1m"), over=True))
     waiting = step(scenario, seen, 61)
     assert (waiting.actions, waiting.progress) == ((), IN_FAULT)
     assert step(scenario, seen, 62).actions == (CreateFault(1, "run-fault-2"),)

@@ -38,7 +38,10 @@ def play(timeline: list[dict[str, Any]], members: int = 1) -> SimulatedWorld:
     def inject(world: SimulatedWorld) -> None:
         for name, fault in world.observed.faults.items():
             began = format_time(world.fault_at[name])
-            record = msgspec.structs.replace(fault.record, injected_at=began, observed_at=began)
+            healed = fault.record.healed_at or (format_time(world.now) if fault.over else None)
+            record = msgspec.structs.replace(
+                fault.record, injected_at=began, observed_at=began, healed_at=healed
+            )
             hit = replace(fault, record=record, hit=(f"of-{name}",) * members)
             world.observed = replace(world.observed, faults={**world.observed.faults, name: hit})
 
