@@ -84,7 +84,9 @@ def test_a_fault_waits_for_a_predecessor_that_ends_late(kind: str, fields: dict,
             world.observed.faults[name] = replace(fault, record=record)
 
     fault = {"kind": kind, "spec": {**fields, "duration": "7s"}}
-    first = {"kind": kind, "spec": {**fault["spec"], "repeat": {"times": 2, "gap": "1s"}}} if repeats else fault
+    first = (
+        {"kind": kind, "spec": {**fault["spec"], "repeat": {"times": 2, "gap": "1s"}}} if repeats else fault
+    )
     timeline = [{"at": "1s", "fault": first}, {"at": "16s" if repeats else "8s", "fault": fault}]
     world = SimulatedWorld(spec(timeline=timeline), bend=proves).run()
     predecessor = "run-fault-3" if repeats else "run-fault-1"
