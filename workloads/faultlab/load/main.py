@@ -71,7 +71,7 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
 
     # A worker would quit after a minute without its master by the wall clock, as when a laptop sleeps.
     # It ends with its container anyway.
-    runners.MASTER_HEARTBEAT_TIMEOUT = math.inf  # type: ignore[assignment]
+    runners.MASTER_HEARTBEAT_TIMEOUT = math.inf
     locust_main()
 
 
