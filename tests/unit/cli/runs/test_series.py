@@ -71,7 +71,7 @@ def test_junit_summary_and_json_have_all_scenarios() -> None:
 
 def test_a_series_that_ends_early_is_no_success(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(JOB_SUMMARY_VARIABLE, "s.md")
-    Path("j.xml").write_text("of an earlier job")
+    CiReports(Path("j.xml")).write_failure("earlier", "of an earlier job")
     reports = SeriesCiReports(Path("j.xml"), Path("s.md"), scenarios=("a", "b", "c"))
     if_killed = []
 
@@ -105,16 +105,16 @@ def test_what_is_for_one_scenario_is_refused(option: list[str]) -> None:
 )
 def test_no_earlier_file_survives_a_command_that_runs_nothing(arguments: list[str]) -> None:
     written("one.yaml")
-    for name in ("j.xml", "s.md"):
-        Path(name).write_text("of an earlier job")
+    CiReports(Path("j.xml"), Path("s.md")).write_failure("earlier", "of an earlier job")
     result = simulate(*arguments, "--junit", "j.xml", "--summary", "s.md")
     assert [error.get("message") for error in ElementTree.parse("j.xml").iter("error")] == [
         str(result.exception)
     ]
     assert "No verdict" in Path("s.md").read_text()
+    assert "earlier job" not in Path("s.md").read_text()
 
 
 def test_no_earlier_file_survives_a_run_that_is_killed() -> None:
-    Path("j.xml").write_text("of an earlier job")
+    CiReports(Path("j.xml")).write_failure("earlier", "of an earlier job")
     with CiReports(Path("j.xml")).report_errors("a"):
         assert errors_by_suite("j.xml") == {"a": "1"}
