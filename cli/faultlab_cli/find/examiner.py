@@ -215,9 +215,7 @@ class Examiner:
                 return
             if any(violation.check not in LASTING_CHECKS for violation in baseline.violations):
                 is_finding = bool(sign.observation.proofs - baseline.proofs)
-                self._findings.stop_at_control(
-                    replace(trial, title="Run the system without faults"), baseline
-                )
+                self._findings.stop_at_control(trial, baseline)
             self._session.usual_violations |= {(found.check, found.part) for found in baseline.violations}
             sign = sign._replace(observation=self._session.discount(sign.observation))
             if not sign.observation.violations:
@@ -225,8 +223,9 @@ class Examiner:
                 self._record(sign)
             elif self._reproduce(sign, full, predecessor):
                 is_finding = False
-        except Damaged:  # It allows no further run, but a system that passed the first one now fails it.
-            is_finding |= self._session.health == "damaged"
+        except Damaged:
+            # No further run is possible. But a system that passed the first one fails it since this fault.
+            is_finding |= self._session.health == "damaged" and sign == self._session.history[-1]
             if predecessor:
                 self._suspect_damage(predecessor)
             raise

@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.text import join_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.find.experiments import Experiment
-from faultlab_cli.find.observations import Health, Observation
+from faultlab_cli.find.observations import Errors, Health, Observation
 from faultlab_cli.find.results import Results
 from faultlab_cli.find.session import OutOfTime, Run, Runner, Session, Stopped
 from faultlab_cli.find.subject import Subject
@@ -107,7 +107,7 @@ class Repairs:
 
         What resembles the failure may be left over from a fault, so only a fresh subject can prove it usual.
         """
-        problems = {problem for violation in failed.violations for problem in violation.errors.counts}
+        offenders = sum((violation.errors for violation in failed.violations), Errors())
         for _ in range(MAX_HEALTH_CHECKS):
             if not self._restore_for(trial):
                 return None
@@ -117,7 +117,7 @@ class Repairs:
                 self.doubt_health()
             if observation.verdict == "Inconclusive":
                 continue
-            if self._session.is_fresh or not (observation.violations or new_errors & problems):
+            if self._session.is_fresh or not (observation.violations or new_errors & offenders.counts.keys()):
                 return observation
             self._session.health = "degraded"
             self._reason = "; ".join(observation.reasons) or observation.errors.describe()

@@ -310,7 +310,7 @@ class TrialBuilder:
 
     def build_baseline(self, full: Trial, failed: Observation) -> Trial:
         """Returns a trial without faults that lasts as long as the full one, and as its failed run."""
-        control = self.build_control(f"Without the fault: {full.title}", full.seed)
+        control = self.build_control("Watch the system for longer, without faults", full.seed)
         lasting = [entry for entry in full.expect if entry["check"] in LASTING_CHECKS]
         length_s = max(failed.load_s, full.estimate_s(OBSERVATION_S) - full.audit_timeout_s)
         return replace(

@@ -49,6 +49,7 @@ def test_a_failure_is_confirmed_only_by_the_same_check(tmp_path):
     assert [found.check for found in search("errorRate", "recovered", "recovered").findings] == ["recovered"]
 
 
+@pytest.mark.slow
 def test_the_run_without_the_fault_is_as_long_as_the_failed_one_and_has_its_lasting_checks(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("errorsStop", load_s=75) if is_hit(spec) else PASS)
     assert len(lab.search(make_shop(), 400).findings) == 1
@@ -93,6 +94,7 @@ def test_an_error_that_also_occurs_without_faults_is_blamed_only_if_the_fault_ma
     assert_mentions(find_mention(results.notes, "need no fault"), "status 404")
 
 
+@pytest.mark.slow
 def test_a_routine_error_that_begins_late_is_no_finding(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("errorsStop") if get_bounds(spec, "errorsStop") else PASS)
     results = lab.search(make_shop(), None)
@@ -150,6 +152,7 @@ class SpoiledCache:
         return [spec for spec in specs if spec["title"] in survivors and has_fault(spec, "web", "database")]
 
 
+@pytest.mark.slow
 def test_errors_that_stay_are_confirmed_and_compared_only_on_a_restarted_system(tmp_path):
     shop = SpoiledCache(tmp_path)
     results = shop.lab.search(make_shop(), None)
@@ -202,3 +205,15 @@ def test_errors_that_pass_by_themselves_cost_one_health_check(tmp_path):
         ["reset", "health", "reset"],
         "survived",
     )
+
+
+def test_damage_beyond_repair_is_not_blamed_on_a_suspect_if_another_fault_has_run_since(tmp_path):
+    def behave(_):
+        if "trace" in lab.labels:
+            return fail("recovered" if lab.labels[-1] == "trace" else "errorRate")
+        return fail("amplification") if len(lab.labels) == 3 else PASS
+
+    lab = Lab(tmp_path, behave)
+    results = lab.search(replace(make_shop(), disposable=()), None)
+    assert_mentions(results.stopped, "stays damaged")
+    assert (results.findings, sum(bool(result.suspicion) for result in results.experiments)) == ([], 2)

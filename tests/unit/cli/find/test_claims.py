@@ -118,6 +118,7 @@ def test_a_later_pass_clears_a_suspicion(tmp_path):
     assert lab.search(make_store(), 500).exit_code == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("budget_s", "behave", "doubt"),
     [
@@ -143,6 +144,7 @@ def test_a_gap_gives_2_in_every_output_unless_it_is_accepted(tmp_path, budget_s,
     assert f"<title>{'Inconclusive' if doubt else 'Pass'}:" in render_report(results)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("subject", [make_shop(), make_store(is_created_per_run=False)])
 def test_without_a_budget_each_permitted_fault_runs_once_despite_the_kubelets_backoff(tmp_path, subject):
     lab = Lab(tmp_path, restarts=Counter(store=9, database=9))
