@@ -98,9 +98,8 @@ class ServiceExperiments:
             (component for component in components if front in component.workloads), front_only
         )
         self._others = [component for component in components if component is not self._front]
-        self._optional = [
-            other for other in self._others if any(workload.name in optional for workload in other.workloads)
-        ]
+        named = {member for member in members if member.name in optional}
+        self._optional = [other for other in self._others if named.intersection(other.workloads)]
 
     def propose_all(self) -> list[Proposal]:
         """Returns the experiments in the order in which they should run. Also fills `hit` and `remarks`."""

@@ -11,7 +11,7 @@ _SEPARATOR: Final = re.compile(r"[;|\n]|(?<![<>])&")
 _BEFORE_A_PROGRAM: Final = re.compile(
     r"if|then|elif|else|fi|while|until|do|done|!|exec|env|tini|dumb-init|(ba|da|a)?sh|docker-entrypoint\.sh|-.*"
 )
-SERVER_PROGRAMS: Final = re.compile(
+_SERVER_PROGRAMS: Final = re.compile(
     r"(redis|redis-stack|valkey|rabbitmq|nats)-server|memcached|postgres|etcd|mysqld|mariadbd|mongod|cassandra"
 )
 _TAKES_A_USER: Final = ("gosu", "su-exec")
@@ -45,7 +45,7 @@ def starts_a_server(container: Mapping[str, Any]) -> bool:
     Returns False for a script file, even though the script may start a server.
     """
     return _runs_its_image(container) or any(
-        SERVER_PROGRAMS.fullmatch(command.program) and not is_sentinel(command)
+        _SERVER_PROGRAMS.fullmatch(command.program) and not is_sentinel(command)
         for command in parse_commands(container)
     )
 
