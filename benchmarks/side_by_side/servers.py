@@ -12,7 +12,7 @@ from .processes import BenchmarkError
 def executable(server: str, tool: str = "") -> str:
     """Returns the path of `redis` or `etcd`, or of one of its tools, and prints which version it is."""
     try:
-        found = Resolver().pull(IMAGES[server])
+        found = Resolver().pull(IMAGES[server], any_version=True)
         print(found.substitution or f"using {found.description}", file=sys.stderr)
         return found.find_executable(tool)
     except ImageError as error:

@@ -26,7 +26,8 @@ spec:
           - {name: peer, port: 2380}
     - apiVersion: apps/v1
       kind: StatefulSet
-      metadata: {name: etcd}
+      # The embedded world may run another version than this one, and the verdict then says so.
+      metadata: {name: etcd, labels: {embedded.faultlab.dev/replaceable-tag: v3.6.17}}
       spec:
         serviceName: etcd
         replicas: 3

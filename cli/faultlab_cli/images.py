@@ -16,7 +16,10 @@ from faultlab_cli.library import SCENARIOS
 from faultlab_cli.manifest_files import read_documents
 from faultlab_embedded.images.build import Progress
 from faultlab_embedded.images.errors import ImageError, UnknownImage
+from faultlab_embedded.images.versions import get_tag
+from faultlab_kube.labels import REPLACEABLE_TAG
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.locks.members import IMAGES as LOCK_IMAGES
 
 if TYPE_CHECKING:
     from faultlab_embedded.images.folders.builder import BuiltImage
@@ -97,9 +100,20 @@ def prefetch(scenario: Mapping[str, Any], console: Console) -> None:
                 build_folder(resolver, name, folder, console)
                 continue
             with show_progress_bar(name, console) as progress:
-                image = resolver.resolve(name, progress)
+                image = resolver.resolve(name, progress, any_version=_is_replaceable(name, scenario))
             warn_of_substitution(image.substitution, console)
     _install_requirements(scenario, console)
+
+
+def _is_replaceable(image: str, scenario: Mapping[str, Any]) -> bool:
+    """Returns whether the scenario's pods may run another version than the image's tag."""
+    for manifest in scenario["spec"].get("systems") or ():
+        match manifest:
+            case {"kind": "LockComparison"} if image in LOCK_IMAGES.values():
+                return True
+            case {"metadata": {"labels": dict(labels)}} if labels.get(REPLACEABLE_TAG) == get_tag(image):
+                return True
+    return False
 
 
 def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None:

@@ -64,7 +64,7 @@ spec:
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: etcd}
+metadata: {name: etcd, labels: {embedded.faultlab.dev/replaceable-tag: v3.6.17}}
 spec:
   serviceName: etcd
   selector: {matchLabels: {app: etcd}}

@@ -19,4 +19,4 @@ def executable(image: str, name: str = "") -> str:
     if os.environ.get("FAULTLAB_TEST_ONLY_REDIS_AND_ETCD"):
         assert image in (REDIS, ETCD), f"`make test` does not fetch {image}: mark this test `slow`"
     with ThreadPoolExecutor(1) as thread:  # Fetching runs an event loop, and the caller may be in one.
-        return thread.submit(Resolver().resolve, image).result().find_executable(name)
+        return thread.submit(Resolver().resolve, image, any_version=True).result().find_executable(name)

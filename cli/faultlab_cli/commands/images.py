@@ -152,7 +152,7 @@ def pull(
         ),
     ] = None,
     no_build: Annotated[
-        bool, typer.Option("--no-build", help="Build nothing: take the nearest version that can be fetched.")
+        bool, typer.Option("--no-build", help="Build nothing: take only what can be fetched.")
     ] = False,
     everything: Annotated[
         bool,
@@ -169,7 +169,8 @@ def pull(
         for name in names or ():
             if name not in lab_images and not resolver.folders.find(name):
                 resolver.find_program(name)  # Rejects a misspelled name before any download.
-        for name in names or images.list_library_images(with_findings=everything):
+        library = images.list_library_images(with_findings=everything)
+        for name in names or library:
             if name in lab_images:
                 typer.echo(f"{name}: this Python environment; there is nothing to fetch")
                 continue
@@ -178,7 +179,7 @@ def pull(
                 typer.echo(f"{name}: {built.to_image().description}")
                 continue
             with images.show_progress_bar(name, console) as progress:
-                found = resolver.pull(name, progress, build=not no_build)
+                found = resolver.pull(name, progress, build=not no_build, any_version=name in library)
             typer.echo(f"{name}: {found.description}")
             images.warn_of_substitution(found.substitution, console)
 
@@ -201,8 +202,8 @@ def prune(
     with open_resolver() as resolver:
         scenario_images = [] if everything else list_library_images(with_findings=True)
         scenario_builds: list[Build] = []
-        for image in map(resolver.resolve_offline, scenario_images):
-            if image:
+        for name in scenario_images:
+            if image := resolver.resolve_offline(name, any_version=True):
                 scenario_builds.extend(image.builds)
         folder_images = (
             [] if everything else [_find_built_folder(resolver, name) for name in resolver.folders.read()]

@@ -80,7 +80,7 @@ class Machine:
         """Describes the program that runs for an image; None if it must be fetched. Raises ImageError."""
         from faultlab_embedded.images.resolver import Resolver  # Cannot be imported on Windows.
 
-        resolved = Resolver().resolve_offline(name)
+        resolved = Resolver().resolve_offline(name, any_version=True)
         return resolved.description if resolved else None
 
     def run(self, command: Sequence[str]) -> CommandResult:

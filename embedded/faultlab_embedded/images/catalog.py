@@ -73,6 +73,8 @@ class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
     """`PACKAGE/DIRECTORY` in a wheel that earlier releases depended on."""
     version_command: tuple[str, ...] = ()
     version_pattern: str = _ANY_VERSION
+    two_part_versions_since: int | None = None
+    """From this major version on, the second number counts the patch releases, and not the third."""
     data_version: DataVersion | None = None
 
     scripts: str = ""
@@ -102,6 +104,11 @@ class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
         for file in all_files:
             if not any(file.startswith(f"{volume}/") for volume in self.volumes):
                 raise ValueError(f"the file {file} is not in any of `volumes`")
+
+    def get_series(self, version: Version) -> Version:
+        """Returns the numbers that a version shares with its patch releases."""
+        since = self.two_part_versions_since
+        return version[:1] if since is not None and version >= (since,) else version[:2]
 
     @property
     def reports_version(self) -> bool:

@@ -30,6 +30,7 @@ postgres:
   images: [postgres]
   package: postgresql
   command: [postgres]
+  twoPartVersionsSince: 10
   installedIn: [/usr/lib/postgresql/*/bin]
   scripts: scripts/postgres
   entrypoint: [docker-entrypoint.sh]

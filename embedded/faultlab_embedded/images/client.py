@@ -32,9 +32,12 @@ class ImageClient:
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._waiting: dict[str, _SharedResult] = {}
 
-    async def resolve(self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None]) -> Image:
+    async def resolve(
+        self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None], *, any_version: bool = False
+    ) -> Image:
         """Resolves an image name through the service; see `Resolver.resolve`. Raises ImageError."""
-        return await self._request_serially(name, json.dumps({"name": name, "volumes": volumes}), on_pulling)
+        request = json.dumps({"name": name, "volumes": volumes, "any_version": any_version})
+        return await self._request_serially(name, request, on_pulling)
 
     async def install(self, packages: PackageRequest, on_pulling: Callable[[], None]) -> str:
         """Installs a container's packages, and returns their directory. Raises ImageError."""

@@ -2,7 +2,8 @@
 
 The order: a build on the PATH that fits the tag, a cached one, conda-forge's, one built with Go, the nearest
 version among all these, a wheel's. A program that conda-forge has in some version is built only on an
-explicit pull. A build older than the data that it would open is never chosen.
+explicit pull. A build older than the data that it would open is never chosen. The nearest version must be a
+patch release of the tag's, unless the caller accepts `any_version`, as the lab does for its own images.
 
 A program that consists of jars has only the versions that the table pins, and also needs Java.
 """
@@ -46,15 +47,23 @@ class _Search:
     """The version in the tag, which may be a prefix or empty."""
     min_version: Version
     """The version that wrote the container's data, which no older build may open."""
+    series: Version
+    """The prefix that a build's version must have."""
     builds: list[Build]
     problems: list[str] = field(default_factory=list)
+    offered: set[Version] = field(default_factory=set)
+    """The versions that can be fetched, as far as they were looked up."""
+
+    def is_usable(self, version: Version) -> bool:
+        """Returns whether this version may run. A program that reports none runs for any tag."""
+        return version >= self.min_version and (not version or matches_prefix(version, self.series))
 
     def choose_best(self) -> Build | None:
         """Returns the best build so far: a fitting one on the PATH, else the nearest version.
 
-        Builds older than `min_version` do not count; the result is None if no build is left.
+        The result is None if no build is usable.
         """
-        usable = [build for build in self.builds if build.version >= self.min_version]
+        usable = [build for build in self.builds if self.is_usable(build.version)]
         for build in usable:
             if build.source == "PATH" and self.requested and matches_prefix(build.version, self.requested):
                 return build
@@ -68,7 +77,7 @@ class _Search:
 
     def is_improved_by(self, offered: Version) -> bool:
         """Returns whether the offered version is usable, and nearer to the tag than the best build so far."""
-        if not offered or offered < self.min_version:
+        if not offered or not self.is_usable(offered):
             return False
         best = self.choose_best()
         return best is None or find_nearest((best.version, offered), self.requested) != best.version
@@ -129,9 +138,9 @@ class Resolver:
             *self.cache.list_builds(program.name),
         ]
 
-    def resolve_offline(self, name: str) -> Resolution | None:
+    def resolve_offline(self, name: str, *, any_version: bool = False) -> Resolution | None:
         """Returns what `resolve` would, or None if that needs the network."""
-        search = self._start_search(name, ())
+        search = self._start_search(name, (), any_version)
         if (
             self._needs_channel(search)
             or (search.has_to_be_built() and self._find_go())
@@ -144,24 +153,33 @@ class Resolver:
         java = self._find_installed_java(resolution.program.maven.java)
         return resolution._replace(java=java) if java else None
 
-    def resolve(self, name: str, progress: Progress = no_progress, volumes: Sequence[str] = ()) -> Resolution:
+    def resolve(
+        self,
+        name: str,
+        progress: Progress = no_progress,
+        volumes: Sequence[str] = (),
+        *,
+        any_version: bool = False,
+    ) -> Resolution:
         """Resolves an image for a container that will open the directories `volumes`.
 
         `progress` is called only if the network is used.
         """
-        search = self._start_search(name, volumes)
+        search = self._start_search(name, volumes, any_version)
         if self._needs_channel(search):
             self._fetch(search, progress)
         if search.has_to_be_built() and (compiler := self._find_go()):
             self._build(search, compiler, progress)
         return self._add_java(self._conclude(search), progress)
 
-    def pull(self, name: str, progress: Progress = no_progress, *, build: bool = True) -> Resolution:
+    def pull(
+        self, name: str, progress: Progress = no_progress, *, build: bool = True, any_version: bool = False
+    ) -> Resolution:
         """Resolves like `resolve`, but retries an unavailable version, and may spend minutes building it.
 
         Without `build`, it takes the nearest version instead.
         """
-        search = self._start_search(name, ())
+        search = self._start_search(name, (), any_version)
         may_build = build and search.can_be_built()
         compiler = self._find_go() if may_build else None
         if compiler and not search.is_satisfied():
@@ -176,12 +194,14 @@ class Resolver:
         """Returns the path of the `go` executable on the search path, or None if there is none."""
         return shutil.which("go", path=self.settings.search_path)
 
-    def _start_search(self, name: str, volumes: Sequence[str]) -> _Search:
+    def _start_search(self, name: str, volumes: Sequence[str], any_version: bool) -> _Search:
         """Returns a search with the program's local builds and the version that wrote the volumes' data."""
         program = self.find_program(name)
+        requested = parse(get_tag(name))
+        series = () if any_version else program.get_series(requested)
         try:
             oldest = installed.read_data_version(program, volumes)
-            return _Search(name, program, parse(get_tag(name)), oldest, self.list_builds(program))
+            return _Search(name, program, requested, oldest, series, self.list_builds(program))
         except OSError as error:
             raise ImageError(f"cannot resolve {name}: {error}") from error
 
@@ -213,7 +233,8 @@ class Resolver:
 
             with self.cache.lock_index():
                 channel = Channel(self.settings.channel, self.cache.index)
-                offered = find_nearest(channel.list_versions(package), search.requested) or ()
+                search.offered = channel.list_versions(package)
+                offered = find_nearest(search.offered, search.requested) or ()
                 self.cache.store_tag(name, search.requested, offered)
                 if search.is_improved_by(offered) and (
                     matches_prefix(offered, search.requested) or not only_fitting
@@ -236,6 +257,8 @@ class Resolver:
 
         name = search.program.name
         version = find_nearest(pins.listings, search.requested) or ()
+        if not search.is_usable(version):
+            return
         label = f"{name} {format_version(version)}"
         prefix = self.cache.get_prefix(name, version, "maven")
 
@@ -271,7 +294,7 @@ class Resolver:
         min_major = resolution.program.maven.java
         if java := self._find_installed_java(min_major):
             return resolution._replace(java=java)
-        search = self._start_search(f"{_JAVA}:{min_major}", ())
+        search = self._start_search(f"{_JAVA}:{min_major}", (), any_version=True)
         self._fetch(search, progress)
         if java := self._find_installed_java(min_major):
             return resolution._replace(java=java)
@@ -307,6 +330,7 @@ class Resolver:
         if build is None:
             raise ImageError(
                 f"no {program.name} is available for {search.name}: {_explain_unavailable(search)}"
+                f"{_describe_other_versions(search)}"
             )
         fits_any_tag = not (build.version or program.go_modules)
         if search.is_satisfied() or fits_any_tag or not (search.requested or search.problems):
@@ -318,6 +342,14 @@ class Resolver:
         return Resolution(
             search.name, program, build, f"{search.name} runs {runs}: {_explain_unavailable(search)}"
         )
+
+
+def _describe_other_versions(search: _Search) -> str:
+    """Returns a sentence with the newest release of each series that is installed or offered, or ""."""
+    versions = sorted({*search.offered, *(build.version for build in search.builds)} - {()})
+    newest = {search.program.get_series(version): version for version in versions}
+    listed = ", ".join(map(format_version, newest.values()))
+    return listed and f". These versions exist: {listed}. Name one of them, or use kind (`make kind-up`)"
 
 
 def _explain_unavailable(search: _Search) -> str:

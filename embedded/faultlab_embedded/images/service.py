@@ -1,9 +1,11 @@
 """Resolves images for a world from outside its namespaces, where the network is.
 
-A request is one packet, `{"name": ..., "volumes": [...]}`, with a stream socket attached. The replies on that
-socket are JSON lines: `{"pulling": true}` if the network is needed, then `{"image": ...}` or `{"error": ...,
-"unknown": ...}`. Containers cannot reach the service. The request `{"packages": ...}` is for a container's
-`requirements`, and their folder is the `cache_entry` of the image in the reply.
+A request is one packet, the JSON of `Resolver.resolve`'s arguments, with a stream socket attached. The
+replies on that socket are JSON lines: `{"pulling": true}` if the network is needed, then `{"image": ...}` or
+`{"error": ..., "unknown": ...}`.
+
+Containers cannot reach the service. The request `{"packages": ...}` is for a container's `requirements`, and
+their folder is the `cache_entry` of the image in the reply.
 """
 
 import json

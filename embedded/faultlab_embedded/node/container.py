@@ -17,6 +17,7 @@ from typing import Any
 from faultlab_embedded.images.cache import lock_in_use
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.image import Image
+from faultlab_embedded.images.versions import get_tag
 from faultlab_embedded.kinds.podspec import is_sidecar
 from faultlab_embedded.node import logs
 from faultlab_embedded.node.attachment import Attachment, OutputBroadcaster
@@ -30,6 +31,7 @@ from faultlab_embedded.node.static import is_static
 from faultlab_embedded.node.status import IMAGE_SUBSTITUTED, ContainerState, build_waiting_state
 from faultlab_embedded.node.storage.image_files import copy_contents
 from faultlab_embedded.schema.times import now_rfc3339
+from faultlab_kube.labels import REPLACEABLE_TAG
 
 Object = Mapping[str, Any]
 _RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
@@ -82,6 +84,8 @@ class ContainerRunner:
         self._process: Process | None = None
         self._image: Image | None = None
         """The image, resolved once so that a restart runs the same version."""
+        self._resumed_substitution = ""
+        """The image, if the stored pod ran a substitute. It may do so again, to reach its data."""
         self._env: Mapping[str, str] = {}
         self._backoff = BackOff()
         self._exec_sessions: set[commands.ExecSession] = set()
@@ -128,6 +132,9 @@ class ContainerRunner:
         """
         if not previous.get("containerID"):
             return
+        for condition in self._pod_context.pod["status"].get("conditions") or ():
+            if condition["type"] == IMAGE_SUBSTITUTED:
+                self._resumed_substitution = previous.get("image", "")
         terminated = (previous.get("state") or {}).get("terminated") or {
             "exitCode": 137,
             "reason": "ContainerStatusUnknown",
@@ -219,7 +226,10 @@ class ContainerRunner:
             if bind.directory and not bind.read_only
         ]
         name = self._container.get("image", "")
-        pulling = asyncio.create_task(self._context.images.pull(name, volumes, self._record_event, env))
+        any_version = name == self._resumed_substitution or self._is_replaceable(name)
+        pulling = asyncio.create_task(
+            self._context.images.pull(name, volumes, self._record_event, env, any_version=any_version)
+        )
         stopping = asyncio.create_task(self._stopping.wait())
         await asyncio.wait((pulling, stopping), return_when=asyncio.FIRST_COMPLETED)
         stopping.cancel()
@@ -232,6 +242,20 @@ class ContainerRunner:
             self.state.substitution = image.substitution
             self._warn(IMAGE_SUBSTITUTED, image.substitution)
         return image
+
+    def _is_replaceable(self, image: str) -> bool:
+        """Returns whether the pod or its StatefulSet allows another version than the image's tag."""
+        pod = self._pod_context.pod
+        owners = [
+            self._pod_context.lookup("statefulsets", owner["name"])
+            for owner in pod["metadata"].get("ownerReferences") or ()
+            if owner["kind"] == "StatefulSet"
+        ]
+        return any(
+            (obj["metadata"].get("labels") or {}).get(REPLACEABLE_TAG) == get_tag(image)
+            for obj in (pod, *owners)
+            if obj
+        )
 
     async def _run_once(self, launch: ContainerLaunch) -> int:
         """Starts and probes the container once, waits for it to exit, and returns its exit code.

@@ -47,7 +47,7 @@ class PodContext(Protocol):
         ...
 
     def lookup(self, resource: str, name: str) -> Object | None:
-        """Returns a ConfigMap, Secret or ServiceAccount from the pod's namespace, or None."""
+        """Returns an object from the pod's namespace, or None."""
         ...
 
     def schedule_status_update(self) -> None:

@@ -27,11 +27,17 @@ class ImagePuller:
         self._client = client
 
     async def pull(
-        self, name: str, volumes: Sequence[str], event: RecordEvent, env: Mapping[str, str] | None = None
+        self,
+        name: str,
+        volumes: Sequence[str],
+        event: RecordEvent,
+        env: Mapping[str, str],
+        *,
+        any_version: bool,
     ) -> Image:
         """Returns the image for a container that will write to `volumes`. Raises ImageError.
 
-        The image includes the Python packages that `env` requests.
+        The image includes the Python packages that `env` requests. See `Resolver` for `any_version`.
         """
         began = time.monotonic()
         pulled = False
@@ -41,10 +47,8 @@ class ImagePuller:
             pulled = True
             event("Pulling", f'Pulling image "{name}"')
 
-        image = await self._find(name, volumes, on_pulling)
-        if self._client is not None and (
-            package_request := parse_package_request(image.installer, env or {})
-        ):
+        image = await self._find(name, volumes, on_pulling, any_version)
+        if self._client is not None and (package_request := parse_package_request(image.installer, env)):
             image = await _add_packages(self._client, image, package_request, on_pulling)
         message = f'Container image "{name}" already present on machine'
         if pulled:
@@ -52,7 +56,9 @@ class ImagePuller:
         event("Pulled", f"{message} ({image.description})")
         return image
 
-    async def _find(self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None]) -> Image:
+    async def _find(
+        self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None], any_version: bool
+    ) -> Image:
         """Returns the image from the fixed table, or else from the image service.
 
         A fetched image without contents of its own also gets the lab's tools on its PATH. Raises
@@ -64,7 +70,7 @@ class ImagePuller:
             if self._client is None:
                 raise
         try:
-            image = await self._client.resolve(name, volumes, on_pulling)
+            image = await self._client.resolve(name, volumes, on_pulling, any_version=any_version)
         except UnknownImage as error:
             raise UnknownImage(
                 ", ".join([str(error), *(fixed.pattern for fixed in self._fixed.images)])

@@ -129,10 +129,11 @@ def test_only_the_first_use_needs_the_repository(repository: Repository, tmp_pat
     assert (found.substitution, Resolver().resolve_offline(name), repository.logins) == ("", found, {})
 
 
-def test_a_tag_that_is_not_pinned_gets_the_nearest_version_and_says_so() -> None:
-    assert_mentions(
-        Resolver().resolve("ledger:2.0").substitution, "ledger:2.0", "ledger 1.2.0", "not pinned", "1.2.0"
-    )
+def test_a_tag_that_is_not_pinned_gets_only_a_patch_release() -> None:
+    with pytest.raises(ImageError, match=r"not pinned.*1\.2\.0"):
+        Resolver().resolve("ledger:2.0")
+    assert not Resolver().cache.list_builds()
+    assert_mentions(Resolver().resolve("ledger:1.2.5").substitution, "ledger 1.2.0", "not pinned")
 
 
 def test_a_jar_with_another_hash_installs_nothing(repository: Repository, tmp_path: Path) -> None:
