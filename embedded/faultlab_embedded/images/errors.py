@@ -1,5 +1,7 @@
 """Errors of resolving and pulling images."""
 
+USE_KIND = "Run it on kind: `make kind-up`, then `docker build` and `kind load docker-image`"
+
 
 class ImageError(Exception):
     """An image cannot be provided; the message gives the cause."""

@@ -18,6 +18,7 @@ from typing import NamedTuple
 from faultlab_embedded.images.build import Progress
 from faultlab_embedded.images.cache import PACKAGES, Cache
 from faultlab_embedded.images.errors import ImageError
+from faultlab_embedded.images.folders import indexes
 
 REQUEST = "FAULTLAB_REQUIREMENTS"
 INSTALLED = "FAULTLAB_INSTALLED"
@@ -59,6 +60,11 @@ def install(cache: Cache, request: PackageRequest, progress: Progress) -> Path:
         if "PIP_INDEX_URL" in request.variables:
             # An index in the user's own settings must not supply a private package's namesake.
             env |= {"PIP_EXTRA_INDEX_URL": " ", "PIP_FIND_LINKS": " ", "PIP_NO_INDEX": "0"}
+        elif extra := indexes.find_unnamed_extra(indexes.read_machine_options({}), ()):
+            raise ImageError(
+                f"your pip settings have the extra index {extra}, in whose place pip may take a stranger's "
+                "package of the same name: name the one index to use in the load's indexUrl"
+            )
         result = subprocess.run(
             [*request.installer, str(staging), *request.requirements],
             cwd=staging.parent,

@@ -13,7 +13,6 @@ from faultlab_embedded.images.build import Progress, no_progress
 from faultlab_embedded.images.cache import CODE, PACKAGES, Cache
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.folders import files, indexes, logins, packages, recipe
-from faultlab_embedded.images.folders.indexes import Option
 from faultlab_embedded.images.folders.registry import Folder
 from faultlab_embedded.images.folders.stage import Export, Install, Stage
 from faultlab_embedded.images.image import STANDARD_PATH, Image
@@ -59,7 +58,7 @@ class BuiltImage:
         The key includes the indexes, so that packages from one index never substitute for those from another.
         """
         installs = [_build_install_key(install) for install in self.stage.installs]
-        sources = _read_machine_sources(self.folder) if installs else []
+        sources = indexes.read_machine_options(self.folder.pip_variables) if installs else []
         return (
             self.cache
             / PACKAGES
@@ -85,6 +84,8 @@ class BuiltImage:
             "PYTHON_VERSION": format_version(self.python.build.version),
             "HOME": stage.home,
         }
+        if any(install.export for install in stage.installs):
+            env["IMAGE_HAS_PROJECT"] = "1"  # For the stand-in of uv.
         env |= stage.env
         extra_path = [
             directory
@@ -133,13 +134,15 @@ def build(settings: ImageSettings, name: str, folder: Folder, progress: Progress
         for pip_install in installs:
             logins.check(pip_install)
         if not built.packages.exists():
+            for pip_install in installs:
+                _check_extra_indexes(pip_install, folder)
             prepared = [_fetch_export_tool(built, pip_install, progress) for pip_install in installs]
             install = partial(packages.install, built.interpreter, prepared, progress)
             resolver.cache.fill(built.packages, install, progress)
         resolver.cache.fill(built.code, lambda staging, _: files.write(stage.files, staging))
     except (ImageError, OSError, ValueError) as error:
         variables = stage.variables | folder.pip_variables | folder.build_args
-        machine_indexes = [address for _, address in _read_machine_sources(folder)]
+        machine_indexes = [address for _, address in indexes.read_machine_options(folder.pip_variables)]
         problem = logins.mask_secrets(str(error), installs, variables, machine_indexes)
         # A package that is built from source may need what apt-get would have installed.
         hint = f" (left out of its Dockerfile: {_describe_skipped(name, stage)})" if stage.skipped else ""
@@ -172,7 +175,7 @@ def _build_install_key(install: Install) -> list[object]:
         install.variables,
         *install.uninstalls,
     ]
-    return [*key, install.export, install.directory] if install.replaces_tool else key
+    return [*key, install.export, install.directory] if install.export else key
 
 
 def _fetch_export_tool(built: BuiltImage, install: Install, progress: Progress) -> Install:
@@ -232,16 +235,17 @@ def _describe_skipped(name: str, stage: Stage) -> str:
     return "; ".join([*map(str, shown), *more])
 
 
-def _read_machine_sources(folder: Folder) -> list[Option]:
-    """Returns the index options that the user's own settings give pip."""
-    variables = os.environ | folder.pip_variables
-    paths = map(Path, indexes.list_configuration_paths(variables, os.path.expanduser("~")))
-    try:
-        return indexes.read_pip_options(
-            [files.read_text(path) for path in paths if os.path.isfile(path)], variables
+def _check_extra_indexes(install: Install, folder: Folder) -> None:
+    """Raises ValueError if pip would use an extra index that the command line did not name."""
+    own = indexes.read_machine_options(packages.build_pip_variables(install))
+    sources = [(option, logins.expand_variables(value, install)) for option, value in install.sources]
+    named = [folder.index_url, *folder.extra_index_urls]
+    if extra := indexes.find_unnamed_extra([*own, *sources], named):
+        raise ValueError(
+            f"pip would use the extra index {extra}. If one index is down or refuses the login, pip takes a "
+            "stranger's package of the same name from another, so nothing was installed. Name it with "
+            "`faultlab images add --index-url URL` if it has all packages, or else with --extra-index-url"
         )
-    except (OSError, ValueError):
-        return indexes.read_pip_options([], variables)  # pip reports a broken file.
 
 
 def _hash_cache_key(contents: object) -> str:

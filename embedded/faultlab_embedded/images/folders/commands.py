@@ -22,9 +22,7 @@ from faultlab_embedded.images.folders.stage import FIRST_UID
 _PIP = re.compile(r"(?:python[\d.]* -m )?(uv )?pip[\d.]* (install|uninstall|wheel|download|config) ")
 _VENV = re.compile(r"(?:python[\d.]* -m (?:venv|virtualenv)|virtualenv|uv venv) ")
 _SETUP = re.compile(r"python[\d.]* (?:\./)?setup\.py (?:-q |build )*(install|develop) (?:--user )?$")
-_POETRY_SETTING = re.compile(r"poetry config (?:--local )?((?:virtualenvs|installer)\.\S+) (\S+) ")
-_UNKNOWN_OPTIONS = re.compile(r"--config-file|`|\$\((?!\s*(?:test|if|echo|\[+)\s)")
-"""Does not match the common `$(test "$ENV" = production && echo --no-dev)`, whose output is visible."""
+_POETRY_SETTING = re.compile(r"poetry config (?:--local )?(?:virtualenvs|installer)\.\S+ \S+ ")
 _NEEDS_A_SHELL = re.compile(r"\$\(|`|\||[<>](?!=)|&")
 _ASSIGNMENT = re.compile(r"[A-Za-z_]\w*=")
 _TO_PIP_CONF = re.compile(r"""(>>?)\s*("?[^\s>]*/pip\.conf"?)(?=\s*(?:<<\S+)?$)""")
@@ -46,11 +44,11 @@ def apply_script(shell: Shell, script: str) -> list[str]:
     is_rest_conditional = False
     for command in dockerfile.split_commands(script):
         change = dockerfile.count_nesting_change(command)
-        # The branches of a conditional differ in their groups of packages, so those of all are installed.
-        if _apply_project_tool(shell, dockerfile.strip_keywords(command), script):
+        is_conditional = depth > 0 or change > 0 or is_rest_conditional
+        if _apply_project_tool(shell, dockerfile.strip_keywords(command), is_conditional=is_conditional):
             depth = max(0, depth + change)
             continue
-        if depth == 0 and change <= 0 and not is_rest_conditional:
+        if not is_conditional:
             if not _apply(shell, command):
                 skipped.append(_summarize(command))
                 _record_skipped(shell, command, skipped[-1])
@@ -74,36 +72,41 @@ def apply_script(shell: Shell, script: str) -> list[str]:
     return list(dict.fromkeys(skipped))
 
 
-def _apply_project_tool(shell: Shell, command: str, script: str) -> bool:
+def _apply_project_tool(shell: Shell, command: str, *, is_conditional: bool) -> bool:
     """Applies a command with which uv or Poetry installs or exports a project. Returns False for any other.
 
-    Options that only a shell could compute are left out, as is the rest of a pipeline. `script` is the whole
-    RUN line, in which a `$(...)` may continue.
+    The rest of a pipeline is left out. A command that is not understood is recorded in the stage.
     """
-    start = re.split(r"\|(?![^(]*\))|\d?>", re.sub(r"\$\([^()]*\)", "", command))[0]
+    start = re.split(r"\|(?![^(]*\))|[\d&]?>", command)[0]
     try:
-        words = dockerfile.expand_words(start, shell.variables)
+        assigned, words = _split_assignments(
+            dockerfile.expand_words(re.sub(r"\$\([^()]*\)?|`[^`]*`?", "", start), shell.variables)
+        )
     except ValueError:
         return False
-    assigned, words = _split_assignments(words)
-    line = re.sub(r"^\S*/|^\S*python[\d.]* -m ", "", " ".join(words), count=1)
-    tool = projects.COMMAND.match(line)
-    if not tool:
+    line: list[str] = []
+    for word in words[2:] if words[1:2] == ["-m"] else words:  # A variable may hold several options.
+        line += word.split() if word.startswith("-") else filter(None, [word])
+    line[:1] = map(posixpath.basename, line[:1])
+    if line[:1] not in (["uv"], ["poetry"]):
         return False
-    shell = replace(
-        shell,
-        variables=shell.variables | assigned,
-        missing=missing_arguments.update_after_assignments(shell.missing, command, assigned),
-    )
-    for argument in missing_arguments.find_in_index_options(shell.missing, command):
-        shell.add_index_hint(missing_arguments.describe("an index option", argument))
-    if _UNKNOWN_OPTIONS.search(command) or (
-        "$(" in command and index_hints.mentions_index(script, shell.stage)
-    ):
-        shell.add_index_hint(f"options of {tool['tool']} that are computed or in a file")
-    # Only the options that choose packages are interpreted. Any other may choose an index.
-    index_hints.record_skipped_command(shell, command, f"{tool['tool']} {tool['action']}")
-    return projects.add_install(shell, tool, words)
+    missing = missing_arguments.update_after_assignments(shell.missing, command, assigned)
+    shell = replace(shell, variables=shell.variables | assigned, missing=missing)
+    try:
+        if "pip" in line and "pyproject.toml" in map(posixpath.basename, line):
+            raise projects.NotUnderstood("`uv pip` with a pyproject.toml, in place of `uv sync`")
+        tool = projects.parse_command(line, ("sync", "install", "export"))
+        if tool is None:
+            return False
+        if is_conditional or _split_words(shell, start) is None:
+            raise projects.NotUnderstood(f"a conditional or computed `{tool.tool} {tool.action}`")
+        for argument in missing_arguments.find_in_index_options(shell.missing, command):
+            shell.add_index_hint(missing_arguments.describe("an index option", argument))
+        index_hints.record_skipped_command(shell, command, f"{tool.tool} {tool.action}")
+        projects.add_install(shell, tool)
+    except projects.NotUnderstood as cause:
+        shell.stage.not_understood.append(f"{cause} ({shell.location})")
+    return True
 
 
 def _split_assignments(words: Sequence[str]) -> tuple[dict[str, str], list[str]]:
@@ -192,9 +195,7 @@ def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
         index_hints.record_setuptools_indexes(shell)
         project = ["-e", "."] if setup[1] == "develop" else ["."]
         return installs.add_install(shell, project, by_uv=False, only_builds=False)
-    if setting := _POETRY_SETTING.match(line):
-        if setting[1] == "virtualenvs.in-project":
-            shell.variables[projects.IN_PROJECT] = stage.args[projects.IN_PROJECT] = setting[2]
+    if _POETRY_SETTING.match(line):
         return True
     operands = _get_operands(arguments)
     if program == "cd" and operands:

@@ -79,7 +79,7 @@ def record_skipped_command(shell: Shell, command: str, summary: str) -> None:
     if uses_project:
         named_paths = [
             shell.resolve_path(word) for word in _PATH.findall(command)
-        ]  # As in `uv sync --project api`.
+        ]  # As in `pdm install --project api`.
         record_project_indexes(shell, shell.files, [shell.directory, *named_paths])
         if indexes.may_uv_differ(
             indexes.read_uv_options(shell.variables), shell.variables.get("UV_INDEX_STRATEGY")

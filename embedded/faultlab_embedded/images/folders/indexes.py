@@ -8,7 +8,10 @@ import re
 import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
+from pathlib import Path
 from typing import Any
+
+from faultlab_embedded.images.folders.files import read_text
 
 Option = tuple[str, str]
 """An option of pip and its value. A flag has the value "", and a requirement has the option ""."""
@@ -38,6 +41,7 @@ _UV_VARIABLES = {
 _OTHER_VARIABLES = re.compile(
     r"PIPENV_PYPI_MIRROR|PDM_PYPI_(\w+_)?URL|POETRY_(PYPI_MIRROR|REPOSITORIES_\w+)_URL"
 )
+_PYPI_URL = "https://pypi.org/simple"
 PYPI = re.compile(r"https?://pypi\.(?:python\.)?org(?:/simple)?/?(?![^\s\"'])")
 
 _UV_KEYS = ("index.url", "index-url", "extra-index-url", "find-links", "no-index")
@@ -144,6 +148,32 @@ def read_pip_options(configurations: Iterable[str], variables: Mapping[str, str]
         elif value.lower() in ("1", "y", "yes", "t", "true", "on"):
             options.append((option, ""))
     return options
+
+
+def read_machine_options(variables: Mapping[str, str]) -> list[Option]:
+    """Returns the index options that the user's own settings give pip, if it is run with the variables."""
+    variables = {**os.environ, **variables}
+    paths = map(Path, list_configuration_paths(variables, os.path.expanduser("~")))
+    try:
+        return read_pip_options([read_text(path) for path in paths if os.path.isfile(path)], variables)
+    except (OSError, ValueError):
+        return read_pip_options([], variables)  # pip reports a broken file.
+
+
+def find_unnamed_extra(options: Sequence[Option], named: Sequence[str]) -> str | None:
+    """Returns an address that pip would ask besides its main index, unless it is among `named`.
+
+    pip passes over an index that is down or refuses the login, and takes a package of the same name from any
+    other. The result has no login and no query.
+    """
+    if (NO_INDEX, "") in options:
+        return None
+    main = [_PYPI_URL, *(value for option, value in options if option == MAIN)][-1]
+    allowed = {normalize_address(address) for address in (main, *named)}
+    for option, value in options:
+        if option in (EXTRA, LINKS) and is_remote(value) and normalize_address(value) not in allowed:
+            return re.sub(r"(?<=://).*@|\?.*", "", value)
+    return None
 
 
 def read_uv_options(variables: Mapping[str, str]) -> list[Option]:

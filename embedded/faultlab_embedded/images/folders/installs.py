@@ -94,14 +94,14 @@ def add_project_install(
     shell: Shell,
     directory: str,
     requirements: Sequence[Option],
-    export: Export | None,
+    export: Export,
+    lock_name: str,
     *,
-    lock_name: str | None,
     is_editable: bool,
 ) -> None:
     """Adds an install of `requirements` and the output of `export`, for the project in `directory`.
 
-    `lock_name` is its lock file, if it has one. Raises OSError and ValueError.
+    `lock_name` is its lock file. Raises OSError and ValueError.
     """
     shell = replace(shell, directory=directory)
     command = _InstallCommand(shell, partial(find_matching, shell.files), [])
@@ -112,22 +112,16 @@ def add_project_install(
         command.index_hints.append(
             "an extra index, which pip would also ask for the project's private packages"
         )
-    if lock_name:
-        only_index = indexes.find_only_private_index(
-            lock_name, shell.read(shell.resolve_path(lock_name)) or ""
-        )
-        # A setting for the same index may have its login.
-        if only_index and not indexes.is_among(indexes.normalize_address(only_index), main):
-            main = [only_index]
-        command.options.append(("--no-deps", ""))
-    elif _has_uv_sources(shell.read(shell.resolve_path("pyproject.toml")) or ""):
-        command.index_hints.append("[tool.uv.sources] in pyproject.toml, which pip does not read")
+    only_index = indexes.find_only_private_index(lock_name, shell.read(shell.resolve_path(lock_name)) or "")
+    # A setting for the same index may have its login.
+    if only_index and not indexes.is_among(indexes.normalize_address(only_index), main):
+        main = [only_index]
+    command.options.append(("--no-deps", ""))
     command.read([*((MAIN, url) for url in main), *(pair for pair in settings if pair[0] != MAIN)])
     command.adapt_uv_options()
     # A workspace or a path dependency may need any of the files.
     command.inputs.files = shell.files
-    command.requirements += [("-r", EXPORTED), *requirements] if export else requirements
-    command.replaces_tool = True
+    command.requirements += [("-r", EXPORTED), *requirements]
     command.add_to_stage(export, is_editable=is_editable)
 
 
@@ -143,7 +137,6 @@ class _InstallCommand:
         """The index options; a later --index-url overrides an earlier one."""
         self.options: list[Option] = []
         self.index_hints: list[str] = []
-        self.replaces_tool = False
         self.uses_own_wheels = False
         """Whether the command installs wheels that an earlier command built, and that do not exist here."""
 
@@ -283,7 +276,6 @@ class _InstallCommand:
             variables={name: variables[name] for name in sorted(self.inputs.variables & variables.keys())},
             index_hints=tuple(dict.fromkeys([*stage.index_hints, *self.index_hints])),
             uninstalls=tuple(stage.uninstalls),
-            replaces_tool=self.replaces_tool,
             export=export,
             is_editable=is_editable,
         )

@@ -24,7 +24,7 @@ _MIN_SECRET_LENGTH = 4
 def check(install: Install) -> None:
     """Raises ValueError if pip would mistake part of a login for the host, and so print and resolve it."""
     for word in (*install.arguments, *(value for _, value in install.sources)):
-        for address in _AFTER_SCHEME.findall(_expand_variables(word, install)):
+        for address in _AFTER_SCHEME.findall(expand_variables(word, install)):
             if re.search(r"[/?#]", _extract_login(address)):
                 raise ValueError(
                     "the login in a URL contains #, / or ?: write them as %23, %2F and %3F, or put the "
@@ -44,7 +44,7 @@ def mask_secrets(
     texts = [*variables.values(), *urls]
     secrets = {value for name, value in variables.items() if _SECRET_NAME.search(name)}
     for install in installs:
-        texts += [_expand_variables(text, install) for text in _iter_texts(install)]
+        texts += [expand_variables(text, install) for text in _iter_texts(install)]
     secrets.update(_iter_passwords(texts))
     spellings: set[str] = set()
     for secret in secrets:
@@ -94,6 +94,6 @@ def _iter_texts(install: Install) -> Iterator[str]:
                 yield read_text(file.source)
 
 
-def _expand_variables(text: str, install: Install) -> str:
+def expand_variables(text: str, install: Install) -> str:
     """Replaces each variable with its value in the install, or else in the environment, or with ""."""
     return VARIABLE.sub(lambda name: install.variables.get(name[1], os.environ.get(name[1], "")), text)

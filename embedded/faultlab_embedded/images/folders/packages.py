@@ -12,10 +12,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from faultlab_embedded.images.build import Progress
-from faultlab_embedded.images.errors import ImageError
+from faultlab_embedded.images.errors import USE_KIND, ImageError
 from faultlab_embedded.images.folders import files, indexes
-from faultlab_embedded.images.folders.indexes import EXTRA, LINKS, MAIN, NO_INDEX, TRUSTED, Option
-from faultlab_embedded.images.folders.requirements import VARIABLE
+from faultlab_embedded.images.folders.indexes import EXTRA, MAIN, NO_INDEX
 from faultlab_embedded.images.folders.stage import Export, Install
 
 _TIMEOUT_S = 1800
@@ -23,8 +22,6 @@ _IN_PLACE = "-in-place"
 """Marks the copy of a project that containers run from its path in the image."""
 _MAX_ERROR_LINES = 6
 _MAX_LINE_CHARACTERS = 240
-_SKIPPED_INDEX = re.compile(r"Could not fetch URL \S+ (.*) - skipping|(is (?:being )?ignored)")
-"""Matches what `pip install -vv` prints about an index that it skips."""
 
 
 def can_install(python: str) -> bool:
@@ -57,13 +54,11 @@ def install(python: str, installs: Sequence[Install], progress: Progress, stagin
             ["pip install", *("URL" if "://" in word else word for word in pip_install.arguments)]
         )
         progress(command, 0, 0)
-        variables = _build_pip_variables(pip_install)
-        _check_extra_sources(pip, pip_install, variables, root)
         if pip_install.uninstalls and (
             problem := _run([*program, "uninstall", "--yes", *pip_install.uninstalls], root)
         ):
             raise ImageError(f"`pip uninstall {' '.join(pip_install.uninstalls)}` failed: {problem}")
-        if problem := _run([*pip, *pip_install.arguments], directory, variables):
+        if problem := _run([*pip, *pip_install.arguments], directory, build_pip_variables(pip_install)):
             raise ImageError(f"`{command}` failed: {problem}")
         if pip_install.is_editable:
             shutil.rmtree(root)
@@ -74,10 +69,10 @@ def _export(export: Export, directory: Path, progress: Progress) -> None:
     """Runs an export, whose program is given by its path. Raises ImageError."""
     progress("reading the project's requirements", 0, 0)
     if problem := _run(export.command, directory, {"POETRY_VIRTUALENVS_CREATE": "false"}):
-        raise ImageError(f"cannot export the project's requirements: {problem}")
+        raise ImageError(f"cannot export the project's requirements: {problem}. {USE_KIND}")
 
 
-def _build_pip_variables(install: Install) -> dict[str, str]:
+def build_pip_variables(install: Install) -> dict[str, str]:
     """Returns the variables that keep the user's own settings from overriding the install's indexes.
 
     pip combines all configured indexes, and takes the newest version. It ignores an empty variable, but a
@@ -92,71 +87,6 @@ def _build_pip_variables(install: Install) -> dict[str, str]:
     return variables
 
 
-def _check_extra_sources(
-    pip: Sequence[str], install: Install, variables: Mapping[str, str], root: Path
-) -> None:
-    """Raises ImageError unless each of several indexes responds.
-
-    pip skips an index that is down or needs a login, and takes the package from another. So each index is
-    first probed with a request for a version that cannot exist.
-    """
-    sources = _expand_variables(install.sources, os.environ | dict(variables))
-    trusted: list[str] = []
-    for option, host in sources:
-        if option == TRUSTED:
-            trusted += (option, host)
-    single_source_variables = {
-        **variables,
-        "PIP_NO_INDEX": "0",
-        "PIP_EXTRA_INDEX_URL": " ",
-        "PIP_FIND_LINKS": " ",
-        "PIP_QUIET": "0",
-    }
-    for option, address in _select_sources_to_check(sources):
-        source = (NO_INDEX, LINKS, address) if option == LINKS else (MAIN, address)
-        result = _execute(
-            [*pip, "-vv", "--retries=1", *trusted, *source, "pip<0"], root, single_source_variables
-        )
-        output = (result.stdout + result.stderr).decode(errors="replace")
-        if reason := _explain_skipped_source(output, is_index=option != LINKS):
-            host = re.sub(r"^(\w+://[^/?]*).*", r"\1", re.sub(r"(?<=://).*@", "", address))
-            raise ImageError(
-                f"the package index at {host} {reason}, and pip would take its packages from another index. "
-                "Check its address, and give its login in ~/.netrc or with --build-arg"
-            )
-
-
-def _expand_variables(sources: Sequence[Option], variables: Mapping[str, str]) -> list[Option]:
-    """Replaces each `${NAME}` whose variable has a value, as pip does in a requirements file."""
-    return [
-        (option, VARIABLE.sub(lambda name: variables.get(name[1]) or name[0], value))
-        for option, value in sources
-    ]
-
-
-def _select_sources_to_check(sources: Sequence[Option]) -> list[Option]:
-    """Returns the indexes and link pages to probe, except PyPI; none if pip uses only the main index."""
-    others = [source for source in sources if source[0] in (EXTRA, LINKS)]
-    if any(option == NO_INDEX for option, _ in sources) or not others:
-        return []
-    main = [source for source in sources if source[0] == MAIN][-1:]  # The last one given replaces the others.
-    return [source for source in dict.fromkeys([*main, *others]) if not indexes.PYPI.match(source[1])]
-
-
-def _explain_skipped_source(output: str, *, is_index: bool) -> str:
-    """Returns why pip skipped a source, given the output of `pip install -vv`; "" if the source responded."""
-    skipped = _SKIPPED_INDEX.search(output)
-    if not skipped:
-        return ""
-    status = re.match(r"\d{3}\b", skipped[1] or "")
-    if not status:
-        return "is not a URL that pip trusts" if skipped[2] else "cannot be reached"
-    # An index that lacks the package responds with 404, or with 403 if it is on S3.
-    if is_index and status[0] in ("403", "404"):
-        return ""
-    return f"answers with status {status[0]}"
-
-
 def _relocate(staging: Path, final: Path) -> None:
     """Replaces the staging path with the final one in scripts and editable installs, which contain it."""
     old, new = os.fsencode(staging), os.fsencode(final)
@@ -169,10 +99,11 @@ def _relocate(staging: Path, final: Path) -> None:
                     file.write_bytes(re.sub(in_place, b"/", content).replace(old, new))
 
 
-def _execute(
-    command: Sequence[str], directory: Path, variables: Mapping[str, str]
-) -> subprocess.CompletedProcess[bytes]:
-    """Runs a command with the added variables and captures its output. Raises ImageError on timeout."""
+def _run(command: Sequence[str], directory: Path, variables: Mapping[str, str] | None = None) -> str:
+    """Runs a command with the added variables. Returns a short description of its failure, or "" if it
+    succeeded. Raises ImageError on timeout.
+    """
+    variables = variables or {}
     unset = {
         "PYTHONPATH",
         "PYTHONHOME",
@@ -181,16 +112,11 @@ def _execute(
     }
     env = {name: value for name, value in {**os.environ, **variables}.items() if name not in unset}
     try:
-        return subprocess.run(
+        result = subprocess.run(
             command, cwd=directory, env=env, stdin=subprocess.DEVNULL, capture_output=True, timeout=_TIMEOUT_S
         )
     except subprocess.TimeoutExpired as error:
         raise ImageError(f"pip took more than {_TIMEOUT_S // 60} minutes") from error
-
-
-def _run(command: Sequence[str], directory: Path, variables: Mapping[str, str] | None = None) -> str:
-    """Runs a command. Returns a short description of its failure, or "" if it succeeded."""
-    result = _execute(command, directory, variables or {})
     if result.returncode == 0:
         return ""
     lines = map(str.strip, (result.stderr or result.stdout).decode(errors="replace").splitlines())

@@ -12,7 +12,7 @@ import signal
 from collections.abc import Mapping
 from pathlib import Path
 
-from faultlab_embedded.images.errors import ImageError, NotPython
+from faultlab_embedded.images.errors import USE_KIND, ImageError, NotPython
 from faultlab_embedded.images.folders import (
     base_image,
     commands,
@@ -46,7 +46,6 @@ _NOT_FOR_KUBERNETES = ("EXPOSE", "LABEL", "MAINTAINER", "HEALTHCHECK")
 _ARCHIVES = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tar.xz")
 _UV_IMAGE = re.compile(r"(^|/)astral(-sh)?/uv([:@]|$)")
 """Has only uv, or a Python image and uv. Containers have a stand-in for uv, so nothing is missing."""
-_UV_RUN = re.compile(r"\buv run((?: --[a-z-]*(?:extra|group|package|project|directory) \S+| -\S+)*)")
 _OTHER_RUNTIMES = re.compile(
     r"(^|/)(node|bun|deno|golang|rust|ruby|php|elixir|openjdk|eclipse-temurin|maven|gradle|dotnet"
     r"|nginx|httpd|caddy|traefik|postgres|mysql|mariadb|mongo|redis)([:@/]|$)"
@@ -233,6 +232,8 @@ class _DockerfileInterpreter:
         if target and target.lower() not in self.stages:
             raise ValueError(f"it has no stage named {target}")
         self._add_missing_packages(has_dockerfile=has_dockerfile)
+        if stage.not_understood:
+            raise ValueError(f"the embedded world does not understand {stage.not_understood[0]}. {USE_KIND}")
         projects.drop_installs_of_tools(stage)
         stage.skipped += [SkippedStep("RUN pip uninstall", line) for line in stage.uninstalls.values()]
         ignored = [name for name in self._build_args if name not in self._declared]
@@ -282,21 +283,17 @@ class _DockerfileInterpreter:
         """Installs the folder's requirements file or its lock file, where RUN lines may not have."""
         stage = self._stage
         has_requirements = self._context.find_matching(REQUIREMENTS)
-        refused = [install for install in stage.installs if install.replaces_tool and install.index_hints]
-        if refused and has_requirements:  # The user may have exported it, with the index that it needs.
-            stage.installs = [install for install in stage.installs if install not in refused]
-            stage.skipped.append(SkippedStep("the install by uv or Poetry", provides="python_packages"))
+        shell = Shell(stage, 0, stage.working_dir, stage.variables, stage.missing)
+        try:
+            _add_sync_of_command(shell)
+        except projects.NotUnderstood as cause:
+            stage.not_understood.append(f"{cause} (the image's command)")
         # What was skipped may have installed the packages in another way, such as `pipenv sync`.
         may_lack_packages = stage.skipped and not any(install.files for install in stage.installs)
         if (may_lack_packages or not has_dockerfile) and has_requirements:
             self._install_requirements(has_dockerfile=has_dockerfile)
-            return
-        shell = Shell(stage, 0, stage.working_dir, stage.variables, stage.missing)
-        # `uv run` first syncs. Without a lock file, a variable of the container might choose the index.
-        run = _UV_RUN.search(" ".join((*stage.entrypoint, *stage.command)))
-        syncs = run and "--no-sync" not in run[1] and not stage.env.get("UV_NO_SYNC")
-        if stage.files.get(shell.resolve_path("uv.lock")) and (syncs or not has_dockerfile):
-            commands.apply_script(shell, f"uv sync{run[1] if run else ''}")
+        elif stage.files.get(shell.resolve_path("uv.lock")) and not has_dockerfile:
+            commands.apply_script(shell, "uv sync")
         elif stage.files.get(shell.resolve_path("poetry.lock")) and not has_dockerfile:
             commands.apply_script(shell, "poetry install")
 
@@ -547,6 +544,21 @@ class _DockerfileInterpreter:
             )
             stage.written_configs[destination] = origin.written_configs[source.rstrip("/") + path]
         return find_matching(origin.files, source)
+
+
+def _add_sync_of_command(shell: Shell) -> None:
+    """Adds the install that a `uv run` in the image's command would begin with. Raises NotUnderstood."""
+    words = re.findall(r"[^\s\"';&(]+", " ".join((*shell.stage.entrypoint, *shell.stage.command)))
+    for index, word in enumerate(words):
+        tool = posixpath.basename(word)
+        if tool not in ("uv", "poetry") or "run" not in words[index:]:
+            continue
+        run = projects.parse_command([tool, *words[index + 1 :]], ("run",))
+        if run and tool == "uv":
+            projects.check_uv_variables(shell)
+            syncs = not run.get_option("--no-sync") and not shell.variables.get("UV_NO_SYNC")
+            if syncs and projects.find_upwards(shell, shell.directory, "pyproject.toml"):
+                projects.add_install(shell, run)
 
 
 def _guess_provides(script: str) -> Provides:

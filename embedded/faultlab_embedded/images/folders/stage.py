@@ -39,10 +39,8 @@ class Install(NamedTuple):
     """Hints that a real build may have chosen another index. An install with any hint is refused."""
     uninstalls: tuple[str, ...] = ()
     """The packages to remove first."""
-    replaces_tool: bool = False
-    """Whether it stands for a command of uv or Poetry."""
     export: Export | None = None
-    """Runs in `directory` before pip."""
+    """Runs in `directory` before pip, if the install stands for a command of uv or Poetry."""
     is_editable: bool = False
     """Whether all local code runs from the image's own files, so that editing it needs no reinstall."""
 
@@ -102,6 +100,8 @@ class Stage:
     """Indexes that later installs must use, each with the file or variable that names it."""
     earlier_sources: list[tuple[Option, ...]] = field(default_factory=list)
     """The index options of commands that built wheels or were skipped, for the installs that replace them."""
+    not_understood: list[str] = field(default_factory=list)
+    """Uses of uv and Poetry for which an image is refused, if it needs this stage."""
     makes_wheels: bool = False
     exports_requirements: bool = False
     uninstalls: dict[str, int] = field(default_factory=dict)
@@ -170,6 +170,7 @@ class Stage:
         self.installs += [install for install in origin.installs if install not in self.installs]
         self.skipped = list(dict.fromkeys([*origin.skipped, *self.skipped]))
         self.index_hints = list(dict.fromkeys([*origin.index_hints, *self.index_hints]))
+        self.not_understood += origin.not_understood
         self.required_indexes |= origin.required_indexes
         self.earlier_sources = list(dict.fromkeys([*origin.earlier_sources, *self.earlier_sources]))
         self.makes_wheels |= origin.makes_wheels

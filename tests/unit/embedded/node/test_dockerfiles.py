@@ -187,7 +187,7 @@ def test_utf_16_without_a_mark_is_refused(tmp_path: Path, name: str) -> None:
 
 def test_the_requirements_that_stand_in_bring_the_files_that_they_name(tmp_path: Path) -> None:
     write(tmp_path, {"requirements.txt": "-r base.txt\n-e .\n", "base.txt": ""})
-    (install,) = read(tmp_path, f"{FROM}RUN uv sync").installs
+    (install,) = read(tmp_path, f"{FROM}RUN pdm sync").installs
     assert {"/base.txt", "/shop/main.py"} <= {f"/{path}" for path, _, _ in files.fingerprint(install.files)}
 
 
@@ -269,7 +269,7 @@ USER app:app
             "RUN apt-get update && apt-get install -y gcc && mkdir /x",
             "RUN apt-get update, apt-get install (line 4)",
         ),
-        ("RUN TOKEN=secret poetry install", "RUN TOKEN (line 4)"),
+        ("RUN TOKEN=secret pdm install", "RUN TOKEN (line 4)"),
         ("RUN echo a>b", "RUN echo (line 4)"),
         ("RUN echo secret | chpasswd && mysql -psecret", "RUN echo, mysql (line 4)"),
         (f"RUN wget https://ci:{'secret' * 9}@downloads.test/a", "RUN wget (line 4)"),

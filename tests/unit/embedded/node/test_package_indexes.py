@@ -2,6 +2,7 @@
 
 import http.server
 import os
+import re
 import shutil
 import sys
 import threading
@@ -13,10 +14,12 @@ from typing import Any
 
 import pytest
 
+from faultlab_embedded.images import requirements
+from faultlab_embedded.images.build import no_progress
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.folders import builder, packages, recipe
 from faultlab_embedded.images.folders.registry import Folder
-from faultlab_embedded.images.folders.stage import Install
+from faultlab_embedded.images.folders.stage import EXPORTED, Install
 from faultlab_embedded.images.resolver import Resolver
 
 URL = "https://index.test/simple"
@@ -35,7 +38,9 @@ NEXT_STAGE = f"\n{FROM}COPY --from=0 /opt/built /opt/built\nCOPY requirements.tx
 def prepare(folder: Path, lines: str | None, contents: dict[str, str], **options: Any) -> Folder:
     """`lines` follow those of APP; None is a folder without a Dockerfile."""
     dockerfile = {} if lines is None else {"Dockerfile": APP + lines}
-    for name, text in {"requirements.txt": "our-lib\n", **dockerfile, **contents}.items():
+    tools = [tool for tool in ("uv", "poetry") if re.search(f"{tool} (sync|install|export)", lines or "")]
+    project = {name: "" for tool in tools for name in ("pyproject.toml", f"{tool}.lock")}
+    for name, text in {"requirements.txt": "our-lib\n", **project, **dockerfile, **contents}.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
     return Folder(str(folder), **options)
@@ -137,7 +142,6 @@ REFUSED = [
     (f"RUN {UV}", UV_INDEX, "/app/pyproject.toml names an index"),
     (f"RUN {UV}", {"uv.toml": f'[pip]\nindex-url = "{URL}"'}, "uv.toml"),
     ("RUN uv pip install .", {"pyproject.toml": '[tool.uv.sources]\na = {git = "b"}'}, "tool.uv.sources"),
-    ("RUN uv sync", {"uv.lock": f'[[package]]\nsource = {{registry = "{URL}"}}'}, "uv.lock"),
     ("RUN poetry install && pip install .", POETRY, "pyproject.toml"),
     (f"RUN poetry install{NEXT_STAGE}", POETRY, "pyproject.toml"),
     (f"RUN poetry source add ours {URL} && poetry install", {}, "RUN poetry source"),
@@ -147,7 +151,7 @@ REFUSED = [
     (None, UV_INDEX, "pyproject.toml"),
     (f"FROM team/conf AS a\n{APP}COPY --from=a /etc/pip.conf /etc/\nRUN {PIP}", {}, "COPY to /etc"),
     (f"FROM team/conf AS a\nFROM a AS b\n{APP}COPY --from=b /p /root/.pip\nRUN {PIP}", {}, "COPY to /root"),
-    ("RUN poetry install", {"poetry.lock": POETRY_LOCK.format("legacy")}, "poetry.lock"),
+    ("RUN poetry install", {"poetry.lock": "[[package]]\n" + POETRY_LOCK.format("legacy")}, "poetry.lock"),
     ("RUN pdm sync", {"pdm.lock": PDM_LOCK.format("index.test")}, "pdm.lock"),
     ("RUN pipenv sync", {"Pipfile.lock": f'{{"_meta": {{"sources": [{{"url": "{URL}"}}]}}}}'}, "file.lock"),
     (f"RUN {PIP} && if a; then pip install -i {URL} b; fi", {}, "conditional pip install"),
@@ -254,10 +258,13 @@ ORDINARY = [
 def test_an_ordinary_dockerfile_uses_the_default_index(
     tmp_path: Path, lines: str, contents: dict[str, str]
 ) -> None:
-    assert last_install(tmp_path, lines, contents).arguments == ("-r", "./requirements.txt")
+    install = last_install(tmp_path, lines, contents)
+    assert install.arguments == (
+        ("--no-deps", "-r", EXPORTED) if install.export else ("-r", "./requirements.txt")
+    )
 
 
-@pytest.mark.parametrize("lines", ["RUN poetry install", f"RUN {PIP} --no-build-isolation"])
+@pytest.mark.parametrize("lines", ["RUN pdm install", f"RUN {PIP} --no-build-isolation"])
 def test_requirements_that_name_the_index_may_stand_in(tmp_path: Path, lines: str) -> None:
     exported = {"requirements.txt": f"--extra-index-url {URL}/\nour-lib==1"}
     assert last_install(tmp_path, lines, POETRY | exported).sources == (("--extra-index-url", f"{URL}/"),)
@@ -271,13 +278,7 @@ def test_a_folder_of_wheels_stays_the_only_source(tmp_path: Path) -> None:
 
 
 class Indexes(http.server.SimpleHTTPRequestHandler):
-    """Serves /private and /default, and wants a login for /locked."""
-
-    def do_GET(self) -> None:
-        if self.path.startswith("/locked"):
-            self.send_error(401)
-        else:
-            super().do_GET()
+    """Serves /private and /default."""
 
     def log_message(self, *_arguments: Any) -> None:
         pass
@@ -340,9 +341,8 @@ def copied_pip(environment_with_pip: Path, monkeypatch: pytest.MonkeyPatch) -> N
 @pytest.mark.usefixtures("copied_pip")
 def test_the_users_own_settings_do_not_win_over_the_dockerfiles(tmp_path: Path, server: str) -> None:
     listed = {"requirements.txt": f"-i ${{INDEX}}\n--extra-index-url {server}/empty\nour-lib"}
-    folder = prepare(
-        tmp_path / "app", f"ARG INDEX\nRUN {PIP}", listed, build_args={"INDEX": f"{server}/private"}
-    )
+    options = {"build_args": {"INDEX": f"{server}/private"}, "extra_index_urls": (f"{server}/empty",)}
+    folder = prepare(tmp_path / "app", f"ARG INDEX\nRUN {PIP}", listed, **options)
     built = builder.build(Resolver().settings, "shop:1", folder)
     assert {file.read_text() for file in built.packages.rglob("origin.txt")} == {"private"}
     other = Folder(folder.path, build_args={"INDEX": f"{server}/default"})
@@ -350,14 +350,38 @@ def test_the_users_own_settings_do_not_win_over_the_dockerfiles(tmp_path: Path, 
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
-@pytest.mark.usefixtures("copied_pip")
-def test_an_extra_index_that_wants_a_login_is_not_passed_over(tmp_path: Path, server: str) -> None:
-    locked = server.replace("://", "://ci:expired@") + "/locked"
-    folder = prepare(tmp_path / "app", f"RUN {PIP} --extra-index-url {locked}", {})
-    with pytest.raises(ImageError, match=rf"{server}.*status 401"):
-        builder.build(Resolver().settings, "shop:1", folder)
-    assert not list((tmp_path / "cache").rglob("origin.txt"))
+@pytest.mark.usefixtures("server")
+@pytest.mark.parametrize(
+    ("lines", "contents", "own"),
+    [
+        (f"RUN {PIP} --extra-index-url {URL.replace('://', '://ci:Sesame@')}", {}, ""),
+        (f"ENV PIP_FIND_LINKS={URL}\nRUN {PIP}", {}, ""),
+        (f"ENV A={URL}\nRUN {PIP}", {"requirements.txt": "--extra-index-url ${A}\nour-lib"}, ""),
+        (f"RUN {PIP} -i https://other.test --extra-index-url {URL}", {}, ""),
+        (f"RUN {PIP}", {}, f"[global]\nextra-index-url = {URL}"),
+    ],
+)
+def test_an_extra_index_is_refused_until_the_command_line_names_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lines: str, contents: dict[str, str], own: str
+) -> None:
+    (tmp_path / "own.conf").write_text(own)
+    monkeypatch.setattr(packages, "install", lambda *arguments: arguments[-2].mkdir())
+    with pytest.raises(ImageError, match=rf"extra index {URL}\. .*--extra-index-url"):
+        builder.build(Resolver().settings, "shop:1", prepare(tmp_path / "app", lines, contents))
+    assert not Resolver().cache.list_folder_entries()
+    for named in ({"index_url": URL}, {"extra_index_urls": (f"{URL}/",)}):
+        folder = prepare(tmp_path / "app", lines, contents, **named)
+        assert builder.build(Resolver().settings, "shop:1", folder).packages.exists()
+
+
+@pytest.mark.usefixtures("server")
+def test_a_loads_requirements_do_not_come_from_the_machines_extra_index(tmp_path: Path) -> None:
+    (tmp_path / "own.conf").write_text(f"[global]\nextra-index-url = {URL}")
+    request = requirements.PackageRequest(["mkdir"], ["our-lib"], {})
+    with pytest.raises(ImageError, match=f"extra index {URL}.*indexUrl"):
+        requirements.install(Resolver().cache, request, no_progress)
+    named = request._replace(variables={"PIP_INDEX_URL": URL})
+    assert requirements.install(Resolver().cache, named, no_progress).exists()
 
 
 @pytest.mark.slow
@@ -390,7 +414,7 @@ def test_an_error_of_pip_repeats_no_login(tmp_path: Path, monkeypatch: pytest.Mo
         )
 
     monkeypatch.setattr(packages, "install", fail)
-    monkeypatch.setenv("PIP_EXTRA_INDEX_URL", "https://me:Sesame6@a.test")
+    monkeypatch.setenv("PIP_INDEX_URL", "https://me:Sesame6@a.test")
     listed = "a @ https://ci:Sesame1#x@a.test/a.whl\nb @ git+https://ci:Sesame4%21@a.test/repo@v1"
     folder = prepare(
         tmp_path / "app", f"RUN {PIP}", {"requirements.txt": listed}, build_args={"TOKEN": "Sesame5"}

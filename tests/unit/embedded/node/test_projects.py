@@ -9,26 +9,20 @@ from typing import Any
 
 import pytest
 
+from faultlab_embedded.images.build import no_progress
 from faultlab_embedded.images.errors import ImageError, NotPython
 from faultlab_embedded.images.folders import builder, files, packages, recipe
 from faultlab_embedded.images.folders.registry import Folder
-from faultlab_embedded.images.folders.stage import EXPORTED, SkippedStep, Stage
+from faultlab_embedded.images.folders.stage import EXPORTED, Export, SkippedStep, Stage
+
+from tests.support.sentences import assert_mentions
 
 URL = "https://index.test/simple"
 PYPI = "https://pypi.org/simple"
 FROM = "FROM python:3.12\n"
 APP = f"{FROM}WORKDIR /app\nCOPY . .\n"
 SCRIPTS = Path(builder._SCRIPTS)
-PROJECT = """[project]
-name = "shop"
-version = "1"
-dependencies = ["a>=1"]
-optional-dependencies = {web = ["b"], all = ["Shop[web]"]}
-[dependency-groups]
-dev = ["c", {include-group = "lint"}]
-lint = ["d", {include-group = "dev"}]
-"""
-BUILT = f'{PROJECT}[build-system]\nrequires = ["hatchling"]\n'
+PROJECT = '[project]\nname = "shop"\nversion = "1"\n'
 POETRY = """[tool.poetry]
 name = "my-shop"
 [tool.poetry.group.dev.dependencies]
@@ -39,6 +33,7 @@ PUBLIC_LOCK = '[[package]]\nsource = {registry = "https://pypi.org/simple"}\n'
 PRIVATE_LOCK = f'[[package]]\nsource = {{registry = "{URL}"}}\n'
 PRIVATE_POETRY_LOCK = f'[[package]]\nsource = {{type = "legacy", url = "{URL}"}}\n'
 UV = {"pyproject.toml": PROJECT, "uv.lock": PUBLIC_LOCK}
+LOCKED = UV | {"poetry.lock": ""}
 
 
 def read(folder: Path, dockerfile: str | None, contents: dict[str, str], **options: Any) -> Stage:
@@ -55,25 +50,58 @@ def get_export(stage: Stage) -> tuple[str, ...]:
 
 
 @pytest.mark.parametrize(
-    ("command", "pyproject", "expected"),
+    ("command", "expected"),
+    [("pip install uv", "uv"), ("python setup.py install", "./."), ("python3 setup.py develop", "-e ./.")],
+)
+def test_pip_installs_a_project_that_uses_no_tool(tmp_path: Path, command: str, expected: str) -> None:
+    stage = read(tmp_path, f"{APP}RUN {command}", {"pyproject.toml": ""})
+    assert ([" ".join(install.arguments) for install in stage.installs], stage.skipped) == ([expected], [])
+
+
+@pytest.mark.parametrize(
+    ("lines", "contents", "cause"),
     [
-        ("pip install -U pip uv && uv sync", PROJECT, "a>=1 c d"),
-        ("uv sync --no-dev --extra web", PROJECT, "a>=1 b"),
-        ("UV_NO_DEV=1 /bin/uv sync --extra=all", PROJECT, "a>=1 b"),
-        ("python -m uv sync --no-dev", BUILT, "a>=1 -e ."),
-        ("uv sync --no-dev --no-editable", BUILT, "a>=1 ."),
-        ("uv sync --no-dev --no-install-project", BUILT, "a>=1"),
-        ("uv pip install --system -r pyproject.toml", BUILT, "a>=1"),
-        ("pip install uv", PROJECT, "uv"),
-        ("python setup.py install", "", "./."),
-        ("python3 setup.py develop", "", "-e ./."),
+        ("RUN poetry install --all-groups", LOCKED, "--all-groups"),
+        ("RUN poetry -C backend install", LOCKED, "-C"),
+        ("RUN poetry install", UV, "poetry lock"),
+        ('RUN poetry install $(test "$A" = b && echo --no-dev)', LOCKED, "computed"),
+        ("RUN uv sync --extra web-server", {"pyproject.toml": PROJECT}, "uv lock"),
+        ("CMD uv run shop", {"pyproject.toml": PROJECT}, "uv lock"),
+        ("RUN uv pip install -r pyproject.toml", UV, "uv pip"),
+        ("RUN uv --directory backend sync", UV, "--directory"),
+        ('CMD ["uv", "run", "--directory", "backend", "main.py"]', {}, "--directory"),
+        ('CMD ["uv", "run", "--no-sync", "--env-file=.env", "main.py"]', UV, "--env-file"),
+        ("ENV UV_ENV_FILE=.env\nCMD uv run --no-sync main.py", UV, "UV_ENV_FILE"),
+        ("RUN UV_NO_GROUP=lint uv sync", UV, "UV_NO_GROUP"),
+        ("RUN uv sync --config-file a.toml", UV, "--config-file"),
+        ("RUN uv sync $(cat /options)", UV, "computed"),
+        ("RUN UV_INDEX_URL=`cat /url` uv sync", UV, "computed"),
+        ('RUN if [ "$A" = b ]; then uv sync; fi', UV, "conditional"),
+        ("RUN uv sync", UV | {".python-version": "3.13\n"}, ".python-version"),
+        (f"RUN uv sync --script a.py\n{FROM}COPY --from=0 /app /app", UV, "--script"),
     ],
 )
-def test_without_a_lock_file_the_project_is_read(
-    tmp_path: Path, command: str, pyproject: str, expected: str
+def test_what_is_not_understood_is_refused_with_the_command_for_kind(
+    tmp_path: Path, lines: str, contents: dict[str, str], cause: str
 ) -> None:
-    stage = read(tmp_path, f"{APP}RUN {command}", {"pyproject.toml": pyproject})
-    assert ([" ".join(install.arguments) for install in stage.installs], stage.skipped) == ([expected], [])
+    with pytest.raises(ImageError) as raised:
+        read(tmp_path, APP + lines, contents | {"requirements.txt": "stale"})
+    assert_mentions(str(raised.value), cause, "make kind-up")
+
+
+def test_a_folder_without_a_dockerfile_gets_the_python_that_uv_would(tmp_path: Path) -> None:
+    assert read(tmp_path, None, UV | {".python-version": "3.13.1\n"}).python == "3.13"
+
+
+def test_poetry_has_its_environment_in_the_project_however_it_is_asked_for(tmp_path: Path) -> None:
+    contents = LOCKED | {"poetry.toml": "[virtualenvs]\nin-project = true"}
+    assert read(tmp_path, f"{APP}RUN poetry install", contents).environments == ["/app/.venv"]
+
+
+def test_a_project_that_the_tool_does_not_export_is_referred_to_kind(tmp_path: Path) -> None:
+    export = Export((), ("sh", "-c", "echo This project requires Poetry 2.2; exit 1"))
+    with pytest.raises(ImageError, match=r"requires Poetry 2\.2.*make kind-up"):
+        packages._export(export, tmp_path, no_progress)
 
 
 def test_a_lock_file_is_exported_offline_and_its_environment_reaches_the_last_stage(tmp_path: Path) -> None:
@@ -95,7 +123,10 @@ RUN --mount=type=bind,source=uv.lock,target=uv.lock --mount=source=pyproject.tom
     [
         None,
         f'{APP}CMD ["uv", "run", "shop"]',
-        f'{APP}RUN if [ "$A" = b ]; then uv sync; fi',
+        f"{APP}CMD sh -c 'uv run --no-dev shop --directory a'",
+        f"{APP}RUN pip install -U pip uv && python -m uv -q sync 2>&1",
+        f"{APP}ARG A='--frozen --no-dev'\nENV UV_LINK_MODE=copy\nRUN /bin/uv sync $A",
+        f"{APP}RUN uv sync --python 3.9\n{APP}RUN uv sync",
         f"{APP}RUN uv export | pip install -r /dev/stdin",
         f"{APP}RUN uv export > /r.txt\n{FROM}COPY --from=0 /r.txt .\nRUN pip install -r r.txt",
     ],
@@ -103,7 +134,7 @@ RUN --mount=type=bind,source=uv.lock,target=uv.lock --mount=source=pyproject.tom
 def test_other_ways_to_install_a_lock_file(tmp_path: Path, dockerfile: str | None) -> None:
     stage = read(tmp_path, dockerfile, UV)
     assert get_export(stage)[:2] == ("uv", "export")
-    assert {step.description for step in stage.skipped} <= {"RUN if"}
+    assert stage.skipped == []
 
 
 @pytest.mark.parametrize(
@@ -112,7 +143,7 @@ def test_other_ways_to_install_a_lock_file(tmp_path: Path, dockerfile: str | Non
         ("poetry config virtualenvs.create false && poetry install", "main,dev", ("-e", ".")),
         ("poetry install --no-root --with docs --without dev", "main,docs", ()),
         ("poetry install --only main,docs", "main,docs", ("-e", ".")),
-        ('poetry install $(test "$A" = b && echo --no-dev)', "main,dev", ("-e", ".")),
+        ("poetry install --no-dev", "main", ("-e", ".")),
         ("poetry export -f requirements.txt -o r.txt && pip install -r r.txt", "main", ()),
     ],
 )
@@ -131,38 +162,24 @@ def test_a_member_of_a_workspace_is_selected_only_if_it_is_there(
     assert ("--package=api" in get_export(stage)) == bool(member)
 
 
-def test_exported_requirements_stand_in_for_an_install_that_would_be_refused(tmp_path: Path) -> None:
-    contents = {
-        "pyproject.toml": f'{PROJECT}[tool.uv.sources]\na = {{path = "a"}}',
-        "requirements.txt": "./a",
-    }
-    (install,) = read(tmp_path, f"{APP}RUN uv sync", contents).installs
-    assert install.arguments == ("-r", "./requirements.txt")
-
-
 def test_poetry_passes_over_a_project_without_its_code(tmp_path: Path) -> None:
-    (install,) = read(tmp_path, f"{APP}RUN poetry install", {"pyproject.toml": POETRY, "app.py": ""}).installs
-    assert install.arguments == ("-r", EXPORTED)
+    contents = LOCKED | {"pyproject.toml": POETRY, "app.py": ""}
+    (install,) = read(tmp_path, f"{APP}RUN poetry install", contents).installs
+    assert install.arguments == ("--no-deps", "-r", EXPORTED)
 
 
 @pytest.mark.parametrize(
     ("lines", "contents"),
     [
         ("RUN uv sync", {"pyproject.toml": f'{PROJECT}[[tool.uv.index]]\nurl = "{URL}"'}),
-        ("RUN uv sync", {"pyproject.toml": f'{PROJECT}[tool.uv.sources]\na = {{git = "b"}}'}),
         ("RUN uv sync", {"uv.toml": f'index-url = "{URL}"'}),
         ("COPY a /etc/uv/uv.toml\nRUN uv sync", {"a": f'[[index]]\nurl = "{URL}"'}),
         ("RUN uv sync", {"uv.lock": PUBLIC_LOCK + PRIVATE_LOCK}),
         (f"RUN uv sync --index {URL}", {}),
         (f"RUN uv export --index {URL} > r.txt", {}),
         (f"RUN UV_INDEX={URL} uv sync", {}),
-        ("RUN UV_INDEX_URL=$(cat /url) uv sync", {}),
         ("ARG UV_DEFAULT_INDEX\nRUN uv sync", {}),
         ("ARG A\nRUN uv sync ${A:+--index-url=$A}", {}),
-        ("RUN uv sync --config-file a.toml", {}),
-        ("RUN uv sync $(cat /options)", {}),
-        (f"RUN uv sync $(test a && echo --index-url={URL})", {}),
-        (f"RUN if a; then export UV_INDEX_URL={URL}; uv sync; fi", {}),
         ("RUN --mount=type=secret,id=a . /run/secrets/a && uv sync", {}),
         (
             f"ENV PIP_INDEX_URL={URL} UV_INDEX_URL={PYPI}\nRUN uv sync",
@@ -182,7 +199,7 @@ def test_poetry_passes_over_a_project_without_its_code(tmp_path: Path) -> None:
 def test_an_index_that_only_the_tool_knows_is_never_replaced_by_the_public_one(
     tmp_path: Path, lines: str, contents: dict[str, str]
 ) -> None:
-    contents = {"pyproject.toml": PROJECT} | contents
+    contents = LOCKED | contents
     with pytest.raises(ImageError, match="cannot tell which package index"):
         read(tmp_path, APP + lines, contents)
     (install,) = read(tmp_path, APP + lines, contents, index_url="https://named.test").installs
@@ -199,7 +216,7 @@ def test_an_index_that_only_the_tool_knows_is_never_replaced_by_the_public_one(
     ],
 )
 def test_a_projects_only_index_is_used(tmp_path: Path, lines: str, contents: dict[str, str]) -> None:
-    (install,) = read(tmp_path, APP + lines, {"pyproject.toml": PROJECT} | contents).installs
+    (install,) = read(tmp_path, APP + lines, LOCKED | contents).installs
     assert install.sources == (("--index-url", URL),)
 
 
@@ -215,7 +232,7 @@ def test_a_projects_only_index_is_used(tmp_path: Path, lines: str, contents: dic
 @pytest.mark.parametrize("command", ["uv sync", "poetry install"])
 def test_a_malformed_project_causes_no_traceback(tmp_path: Path, command: str, pyproject: str) -> None:
     try:
-        installs = read(tmp_path, f"{APP}RUN {command}", {"pyproject.toml": pyproject}).installs
+        installs = read(tmp_path, f"{APP}RUN {command}", LOCKED | {"pyproject.toml": pyproject}).installs
     except ImageError as error:
         assert "pyproject.toml" in str(error)  # noqa: PT017
     else:
@@ -269,7 +286,11 @@ def test_the_files_of_an_image_are_too_old_to_count_as_writes(tmp_path: Path) ->
 def run(script: str, folder: Path) -> subprocess.CompletedProcess[str]:
     path = f"{SCRIPTS}:{Path(sys.executable).parent}:/usr/bin:/bin"
     return subprocess.run(
-        ["sh", "-c", script], cwd=folder, env={"PATH": path}, capture_output=True, text=True
+        ["sh", "-c", script],
+        cwd=folder,
+        env={"PATH": path, "IMAGE_HAS_PROJECT": "1"},
+        capture_output=True,
+        text=True,
     )
 
 
@@ -280,14 +301,33 @@ def run(script: str, folder: Path) -> subprocess.CompletedProcess[str]:
         "uv sync --frozen && uv run --no-sync --group dev --extra=web -- echo a -b",
         "poetry -q install && poetry run python shop.py a -b",
         "uv run shop.py a -b",
-        "uv run --directory=. -m shop a -b",
-        "uv run --env-file .env sh -c 'echo $A'",
+        "uv run -m shop a -b",
+        "UV_LINK_MODE=copy uv --no-cache run echo a -b",
     ],
 )
 def test_the_stand_ins_run_the_command(tmp_path: Path, script: str) -> None:
     (tmp_path / "shop.py").write_text("import sys; print(*sys.argv[1:])")
-    (tmp_path / ".env").write_text("# a=b\nPATH=/none\nB=b; echo leaked\nexport A='a -b' # c")
     assert run(script, tmp_path).stdout == "a -b\n"
+
+
+@pytest.mark.parametrize(
+    ("script", "cause"),
+    [
+        ("uv run --env-file .env echo", "--env-file"),
+        ("UV_ENV_FILE=.env uv run echo", "UV_ENV_FILE"),
+        ("uv --directory backend run echo", "--directory"),
+        ("uv run --with=six echo", "--with"),
+        ("uv run --group", "--group"),
+        ("poetry -C backend run echo", "-C"),
+        ("IMAGE_HAS_PROJECT= uv run echo", "only when the container starts"),
+        ("IMAGE_HAS_PROJECT= poetry install", "only when the container starts"),
+    ],
+)
+def test_the_stand_ins_refuse_what_they_do_not_understand(tmp_path: Path, script: str, cause: str) -> None:
+    (tmp_path / "pyproject.toml").write_text(PROJECT)
+    ended = run(script, tmp_path)
+    assert (ended.returncode, ended.stdout) == (2, "")
+    assert_mentions(ended.stderr, cause, "make kind-up")
 
 
 def test_nc_tells_whether_a_port_is_open(tmp_path: Path) -> None:
