@@ -4,9 +4,9 @@ Setting KUBECONFIG is not enough. The Python clients read it once, when they are
 tests is during collection; and inside a pod, kopf and client-go prefer the pod's service account.
 """
 
+import gc
 import os
 import sys
-import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -14,18 +14,30 @@ from typing import Any
 
 import pytest
 
+from faultlab_pytest.errors import FaultlabError
+
 _LIBRARIES = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")
 _LOCATION = "KUBE_CONFIG_DEFAULT_LOCATION"
 _OVERRIDING_VARIABLES = ("KUBERNETES_SERVICE_", "KUBERNETES_MASTER", "HELM_KUBE", "HELM_NAMESPACE")
 """Prefixes of variables that outrank KUBECONFIG for some client."""
+_harmless_servers = {"http://localhost"}
+"""The libraries' placeholder, and the servers of all worlds so far."""
 
 
 @contextmanager
-def redirect_clients(kubeconfig: Path) -> Iterator[None]:
-    """Makes every client that loads the default configuration get this kubeconfig, during the block."""
+def redirect_clients(kubeconfig: Path, server: str) -> Iterator[None]:
+    """Makes every client that loads the default configuration get this kubeconfig, during the block.
+
+    `server` is the kubeconfig's. Raises FaultlabError if a client for another cluster already exists.
+    """
+    _harmless_servers.add(server)
+    if foreign := _find_foreign_servers():
+        raise FaultlabError(
+            f"a Kubernetes client for {', '.join(sorted(foreign))} was created before this world started, "
+            "and the test could change that cluster through it: create clients inside tests or handlers"
+        )
     user_kubeconfig = os.environ.get("KUBECONFIG", "~/.kube/config")
     saved = {slot: getattr(*slot) for slot in _find_cached_settings()}
-    _warn_of_earlier_logins()
     with pytest.MonkeyPatch.context() as patch:
         _redirect_environment(patch, kubeconfig)
         try:
@@ -70,14 +82,12 @@ def _find_cached_settings() -> Iterator[tuple[Any, str]]:
                 yield owner, name
 
 
-def _warn_of_earlier_logins() -> None:
-    """Warns for each Kubernetes client library that was already configured for some cluster."""
-    for owner, name in _find_cached_settings():
-        host = getattr(getattr(owner, name), "host", "http://localhost")
-        if host != "http://localhost":  # The libraries' placeholder.
-            warnings.warn(
-                f"A Kubernetes client library was configured for {host} before this world started. Clients "
-                "that were created then still talk to that cluster: create them inside tests or handlers.",
-                pytest.PytestWarning,
-                stacklevel=1,
-            )
+def _find_foreign_servers() -> set[str]:
+    """Returns the servers of this process's Kubernetes clients, except for those of worlds."""
+    modules = [sys.modules.get(f"{library}.client.api_client") for library in _LIBRARIES]
+    classes = tuple(module.ApiClient for module in modules if module)
+    if not classes:
+        return set()
+    gc.collect()
+    clients = [obj for obj in gc.get_objects() if issubclass(type(obj), classes)]
+    return {client.configuration.host for client in clients} - _harmless_servers

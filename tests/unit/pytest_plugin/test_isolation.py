@@ -16,6 +16,8 @@ from faultlab_pytest.process import Process
 
 from tests.support.polling import wait_until
 
+WORLD = "https://127.0.0.1:1"
+
 
 def python(code: str) -> str:
     return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
@@ -52,7 +54,7 @@ def test_clients_go_to_the_world_and_afterwards_back(monkeypatch: pytest.MonkeyP
     early = type("Module", (), {"KUBE_CONFIG_DEFAULT_LOCATION": "/theirs"})
     monkeypatch.setitem(sys.modules, "kubernetes.config.kube_config", early)
     ours = str(tmp_path / "kubeconfig")
-    with redirect_clients(Path(ours)):
+    with redirect_clients(Path(ours), WORLD):
         assert (early.KUBE_CONFIG_DEFAULT_LOCATION, os.environ["KUBECONFIG"]) == (ours, ours)
         assert "KUBERNETES_SERVICE_HOST" not in os.environ
         assert os.environ["no_proxy"] == "a.invalid,127.0.0.1"
@@ -62,9 +64,7 @@ def test_clients_go_to_the_world_and_afterwards_back(monkeypatch: pytest.MonkeyP
     assert {name: os.environ[name] for name in theirs} == theirs
 
 
-def test_an_earlier_login_is_set_aside_with_a_warning(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+def test_an_earlier_login_is_set_aside(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     class Configuration:
         _default = SimpleNamespace(host="https://cluster.invalid")
 
@@ -73,12 +73,31 @@ def test_an_earlier_login_is_set_aside_with_a_warning(
     monkeypatch.setitem(
         sys.modules, "kubernetes.client.configuration", SimpleNamespace(Configuration=Configuration)
     )
-    with (
-        pytest.warns(pytest.PytestWarning, match="cluster.invalid"),
-        redirect_clients(tmp_path / "kubeconfig"),
-    ):
+    with redirect_clients(tmp_path / "kubeconfig", WORLD):
         assert Configuration._default is None
     assert Configuration._default.host == "https://cluster.invalid"
+
+
+@pytest.mark.slow
+def test_an_earlier_client_of_another_cluster_fails_the_test(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    class ApiClient:
+        def __init__(self, host: str) -> None:
+            self.configuration = SimpleNamespace(host=host)
+
+    for name in [name for name in sys.modules if name.startswith("kubernetes")]:
+        monkeypatch.delitem(sys.modules, name)
+    monkeypatch.setitem(sys.modules, "kubernetes.client.api_client", SimpleNamespace(ApiClient=ApiClient))
+    with redirect_clients(tmp_path / "first", WORLD):
+        clients = [ApiClient(WORLD)]
+    clients.append(ApiClient("https://cluster.invalid"))
+    second = (tmp_path / "second", "https://127.0.0.1:2")
+    with pytest.raises(FaultlabError, match=r"for https://cluster\.invalid was"), redirect_clients(*second):
+        pass
+    clients.pop()
+    with redirect_clients(*second):
+        assert os.environ["KUBECONFIG"] == str(tmp_path / "second")
 
 
 def test_a_program_cleans_up_and_its_children_end_when_its_owner_is_killed(tmp_path: Path) -> None:
