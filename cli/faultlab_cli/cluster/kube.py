@@ -5,6 +5,7 @@ works with every short name that a server announces. Refusals are reported with 
 """
 
 import difflib
+import re
 import shlex
 import time
 from collections.abc import Callable, Iterator
@@ -34,6 +35,8 @@ STRICT = {"fieldValidation": "Strict"}
 Without it, a server drops unknown fields and only reports them in a header.
 """
 MAX_LISTED = 30
+MAX_RETRIES = 10
+MAX_RETRY_WAIT_S = 10
 TABLE = "application/json;as=Table;g=meta.k8s.io;v=v1,application/json"
 
 
@@ -223,8 +226,18 @@ class Kube:
             raise CliError(f"cannot request {path[:200]!r}: {error}") from error
 
     def _send(self, request: httpx.Request, *, stream: bool = False) -> httpx.Response:
-        """Sends the request. This may run a credentials plugin, whose failure raises CliError."""
+        """Sends the request. This may run a credentials plugin, whose failure raises CliError.
+
+        Like kubectl, repeats a request that gets 429 with Retry-After, as from a server that is starting.
+        """
         try:
+            for _ in range(MAX_RETRIES):
+                response = self._client.send(request, stream=stream)
+                wait_s = response.headers.get("Retry-After", "")
+                if response.status_code != 429 or not re.fullmatch(r"[0-9]{1,9}", wait_s):
+                    return response
+                response.close()
+                time.sleep(min(int(wait_s), MAX_RETRY_WAIT_S))
             return self._client.send(request, stream=stream)
         except CredentialsError as error:
             raise CliError(f"the credentials of {self.origin} cannot be used: {error}") from error

@@ -2,7 +2,10 @@
 
 import ssl
 from collections.abc import Generator
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
 from urllib.parse import urlsplit
+from urllib.request import getproxies, proxy_bypass
 
 import httpx
 
@@ -59,8 +62,8 @@ def create_http_client(kube_context: KubeContext) -> httpx.Client:
                 for name, value in build_impersonation_headers(kube_context.user)
             ],
             timeout=TIMEOUT,
-            trust_env=_trusts_environment(kube_context),
-            proxy=kube_context.cluster.get("proxy-url") or None,
+            trust_env=False,
+            proxy=choose_proxy(kube_context),
         )
     except (httpx.InvalidURL, ImportError) as error:  # ImportError: a SOCKS proxy needs another package
         raise CliError(
@@ -68,6 +71,25 @@ def create_http_client(kube_context: KubeContext) -> httpx.Client:
         ) from error
     except (CredentialsError, ValueError) as error:
         raise CliError(f"the credentials of context {kube_context.name} cannot be used: {error}") from error
+
+
+def choose_proxy(kube_context: KubeContext) -> str | None:
+    """Returns the proxy for the context's server: the kubeconfig's, or else the environment's.
+
+    As for kubectl, NO_PROXY may have address ranges. httpx matches none, and requests only those of IPv4.
+    """
+    if proxy := kube_context.cluster.get("proxy-url"):
+        return str(proxy)
+    server = urlsplit(kube_context.cluster["server"])
+    proxies = getproxies()
+    proxy = proxies.get(server.scheme) or proxies.get("all")
+    if not proxy or not _trusts_environment(kube_context) or proxy_bypass(server.netloc):
+        return None
+    for entry in proxies.get("no", "").split(","):
+        with suppress(ValueError):  # One of the two is a name.
+            if ip_address(server.hostname or "") in ip_network(entry.strip(), strict=False):
+                return None
+    return proxy if "://" in proxy else f"http://{proxy}"
 
 
 def create_tls_context(kube_context: KubeContext) -> ssl.SSLContext:

@@ -123,6 +123,29 @@ def test_a_server_that_is_not_there_is_a_sentence_not_a_traceback() -> None:
         Kube(client, "default").get("/api/v1")
 
 
+@pytest.mark.parametrize(
+    ("retry_after", "refusals", "waits", "succeeds"),
+    [("2", 2, [2, 2], True), ("600", 99, [10] * 10, False), ("", 1, [], False), ("-1", 1, [], False)],
+)
+def test_a_429_is_retried_after_the_time_that_it_names(
+    monkeypatch: pytest.MonkeyPatch, retry_after: str, refusals: int, waits: list[int], succeeds: bool
+) -> None:
+    slept: list[int] = []
+    monkeypatch.setattr("faultlab_cli.cluster.kube.time.sleep", slept.append)
+
+    def answer(request: httpx.Request) -> httpx.Response:
+        code = 429 if len(slept) < refusals else 200
+        return httpx.Response(code, headers={"Retry-After": retry_after}, content=request.content)
+
+    kube = Kube(httpx.Client(transport=httpx.MockTransport(answer), base_url="https://test"), "default")
+    if succeeds:
+        assert kube.request("POST", "/api/v1/pods", json={"a": 1}).json() == {"a": 1}
+    else:
+        with pytest.raises(ApiError):
+            kube.get("/api/v1/pods")
+    assert slept == waits
+
+
 @pytest.mark.parametrize("answer", [{}, [], "ok"])
 def test_json_that_is_no_list_of_objects_is_a_sentence_too(answer: object) -> None:
     transport = httpx.MockTransport(lambda _: httpx.Response(200, json=answer))

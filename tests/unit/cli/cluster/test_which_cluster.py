@@ -19,7 +19,7 @@ from faultlab_cli import lab
 from faultlab_cli.cluster import contexts as where
 from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_cli.cluster.refusals import explain_refusal
-from faultlab_cli.cluster.transport import create_http_client
+from faultlab_cli.cluster.transport import choose_proxy, create_http_client
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import World
 from faultlab_embedded.apiserver.credentials import make_certificates
@@ -141,6 +141,29 @@ def test_the_contexts_namespace_is_the_default_and_else_faultlab(tmp_path: Path)
     document["contexts"][0]["context"]["namespace"] = "mine"
     file.write_text(yaml.safe_dump(document))
     assert connect(file, None).namespace == "mine"
+
+
+@pytest.mark.parametrize(
+    ("server", "no_proxy", "is_direct"),
+    [
+        ("192.0.2.7:8443", "a.test, 192.0.2.0/24", True),
+        ("192.0.2.7:8443", "fd00::/8,198.51.100.0/24", False),
+        ("[fd00::1]:8443", "192.0.2.0/24,fd00::/8", True),
+        ("api.a.test:8443", "fd00::/8,.a.test", True),
+        ("api.a.test", "*", True),
+        ("api.a.test", "", False),
+        ("127.0.0.1:8443", "", True),
+    ],
+)
+def test_no_proxy_may_have_address_ranges(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, server: str, no_proxy: str, is_direct: bool
+) -> None:
+    monkeypatch.setenv("https_proxy", "proxy.test:3128")
+    monkeypatch.setenv("no_proxy", no_proxy)
+    context = KubeconfigFiles(write(tmp_path / "config", server, current=server)).select_context(None)
+    assert choose_proxy(context) == (None if is_direct else "http://proxy.test:3128")
+    with create_http_client(context) as client:
+        assert bool(client._mounts) != is_direct
 
 
 def _plugin(tmp_path: Path, version: str, script: str) -> Kube:
