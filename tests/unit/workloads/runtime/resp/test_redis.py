@@ -144,6 +144,9 @@ ZADD z 2 b 1 a 3 c 4 d | ZPOPMIN z | ZPOPMAX z | ZPOPMIN z 5 | ZPOPMIN z | ZPOPM
 ZRANGE z 0 -1
 ZADD z inf a -inf b 1.5 c 1e3 d .25 e -0.5 f 1e20 g | ZRANGE z 0 -1 WITHSCORES | ZREM z a x | \
 ZREM z b c d e f g
+ZADD z 0x10 a -0X.8p2 b 0x0p9 c | ZRANGE z 0 -1 WITHSCORES | ZADD z 0x a | ZADD z 0x1p9999 a | \
+  ZADD z 0x1p-9999 a
+SET k v EX 1 EX 200 | TTL k | SET k v KEEPTTL KEEPTTL | TTL k | SET k v EX 1 PX 2 | SET k v EX x EX 100
 ZADD z x a | ZADD z nan a | ZADD z 1 | ZADD z 1 a 2 | ZADD z 1_0 a | TYPE z | ZPOPMIN z 0 | ZPOPMIN z x | \
 ZRANGE z a b
 SETEX k 10 v | GETDEL k | TTL k | CONFIG GET save | CONFIG GET nothing

@@ -61,6 +61,7 @@ def test_a_key_goes_when_log_time_has_reached_its_deadline(member: Member) -> No
         (["SET", "k", "w", "KEEPTTL"], 10), (["INCR", "k"], 10), (["APPEND", "k", "1"], 10),
         (["CAS", "k", "1", "2"], 10), (["SET", "k", "w", "NX"], 10), (["SET", "k", "w", "XX", "GET"], -1),
         (["SET", "k", "w", "EX", "7", "XX"], 7), (["SETEX", "k", "8", "w"], 8), (["EXPIRE", "k", "9"], 9),
+        (["SET", "k", "w", "EX", "0", "ex", "2"], 2), (["SET", "k", "w", "KEEPTTL", "KEEPTTL"], 10),
         (["EXPIRE", "k", "9", "GT"], 10), (["EXPIRE", "k", "9", "LT"], 9), (["EXPIRE", "k", "9", "NX"], 10),
         (["EXPIRE", "k", "11", "xx"], 11), (["EXPIRE", "k", "0"], -2), (["EXPIREAT", "k", "1005"], 5),
         (["SET", "k", "w", "EXAT", "999"], -2), (["SET", "k", "w", "PXAT", "1003000"], 3),

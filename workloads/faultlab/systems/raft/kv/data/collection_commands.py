@@ -58,7 +58,11 @@ _ANY, _LOWEST, _HIGHEST = map(int, PopOrder)
 _NO_COUNT = -1
 """Marks an omitted count: the reply is a single member."""
 
-_SCORE = re.compile(rb"[+-]?(?:(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?)", re.IGNORECASE)
+_SCORE = re.compile(
+    rb"[+-]?(?:(?P<decimal>\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?"
+    rb"|0x(?P<hex>[\da-f]+(?:\.[\da-f]*)?|\.[\da-f]+)(?:p[+-]?\d+)?)",
+    re.IGNORECASE,
+)
 _NOT_A_SCORE = error_line("ERR value is not a valid float")
 _NOT_POSITIVE = error_line("ERR value is out of range, must be positive")
 
@@ -93,12 +97,17 @@ def _prepare_hset(args: list[bytes]) -> Prepared:
     return _make_arity_error("hset") if len(args) % 2 else _prepare_put(args[1], _HASH, args[2:])
 
 
-def _is_score(text: bytes) -> bool:
-    """Returns whether `text` is a valid score. Like Redis, rejects numbers that overflow or underflow."""
-    if not _SCORE.fullmatch(text):
-        return False
-    digits = text.lower().partition(b"e")[0]
-    return 0 < abs(float(text)) < inf or re.search(rb"[1-9]", digits) is None
+def _parse_score(text: bytes) -> float | None:
+    """Returns the score, or None. Like Redis, rejects numbers that overflow or underflow."""
+    match = _SCORE.fullmatch(text)
+    if match is None:
+        return None
+    try:
+        score = float.fromhex(text.decode()) if match["hex"] else float(text)
+    except OverflowError:
+        return None
+    digits = match["hex"] or match["decimal"] or b""
+    return score if 0 < abs(score) < inf or not digits.strip(b"0.") else None
 
 
 def _prepare_zadd(args: list[bytes]) -> Prepared:
@@ -111,9 +120,10 @@ def _prepare_zadd(args: list[bytes]) -> Prepared:
             return error_line(
                 "ERR syntax error: ZADD KEY SCORE MEMBER ... is expected; it has no options here"
             )
-        if not _is_score(text):
+        score = _parse_score(text)
+        if score is None:
             return _NOT_A_SCORE
-        pairs += (member, float(text))
+        pairs += (member, score)
     return _prepare_put(args[1], _SORTED, pairs)
 
 

@@ -83,34 +83,30 @@ def _prepare_set(args: list[bytes]) -> Prepared:
         return prepare_plain_set(args)
     _, key, value, *options = args
     flags = 0
-    when = -1
-    amount_ms = 0
-    position = 0
-    while position < len(options):
-        option = options[position].upper()
-        position += 1
-        expiry_option = _SET_OPTIONS.get(option)
-        if expiry_option is None and option != b"KEEPTTL":
+    expiry = b""
+    amount = b""
+    rest = iter(options)
+    for option in map(bytes.upper, rest):
+        if option not in _SET_OPTIONS and option != b"KEEPTTL":
             flag = parse_set_flag(option)
             if isinstance(flag, str):
                 return flag
             flags |= flag
             continue
-        if when >= 0 or (expiry_option is not None and position == len(options)):
+        text = b"" if option == b"KEEPTTL" else next(rest, None)
+        if text is None or expiry not in (b"", option):  # As in Redis, the same option may be repeated.
             return SYNTAX_ERROR
-        when = _KEEP
-        if expiry_option is not None:
-            amount = _parse_ms("set", options[position], expiry_option[1], min_ms=1)
-            if isinstance(amount, str):
-                return amount
-            when = expiry_option[0]
-            amount_ms = amount
-            position += 1
+        expiry = option
+        amount = text
     if flags and flags not in ALL_SET_FLAGS:
         return error_line("ERR syntax error: NX and XX exclude each other")
-    if when < 0:
+    if not expiry:
         return prepare_plain_set(args)
-    return _encode_set(key, value, flags, when, amount_ms)
+    if expiry == b"KEEPTTL":
+        return _encode_set(key, value, flags, _KEEP, 0)
+    when, unit_ms = _SET_OPTIONS[expiry]
+    amount_ms = _parse_ms("set", amount, unit_ms, min_ms=1)
+    return amount_ms if isinstance(amount_ms, str) else _encode_set(key, value, flags, when, amount_ms)
 
 
 def _encode_set(key: bytes, value: bytes, flags: int, when: int, amount_ms: int) -> Prepared:
