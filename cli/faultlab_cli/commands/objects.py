@@ -131,7 +131,7 @@ def describe(
     ],
     name: Annotated[
         list[str] | None,
-        typer.Argument(help="The objects' names.", autocompletion=completion.complete_objects),
+        typer.Argument(help="The objects' names (default: all).", autocompletion=completion.complete_objects),
     ] = None,
     namespace: Namespace = None,
     output: Annotated[

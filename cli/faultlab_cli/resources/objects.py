@@ -3,6 +3,7 @@
 import re
 import sys
 import time
+from base64 import b64decode
 from collections.abc import Callable, Sequence
 from itertools import filterfalse
 from typing import Any
@@ -151,9 +152,16 @@ def describe(
 ) -> None:
     """Prints each object without its managed fields, its conditions as a table, and its events.
 
-    As JSON or YAML, prints one List in which each object is followed by its events.
+    As JSON or YAML, prints one List in which each object is followed by its events. A kind without a name
+    means all its objects.
     """
-    refs = resolve_named_refs(kube, words)
+    refs: list[tuple[Resource, str]] = []
+    for resource, name in resolve_refs(kube, words):
+        if name:
+            refs.append((resource, name))
+        else:
+            listed = kube.list_objects(resource.build_path(namespace))
+            refs += [(resource, document["metadata"]["name"]) for document in listed]
     if output is not Output.table:
         items = []
         for resource, name in refs:
@@ -161,6 +169,8 @@ def describe(
             items += [document, *_fetch_events(kube, resource, document, namespace)]
         print_document(_merge_into_list(items), output)
         return
+    if not refs:
+        console.print(f"No {words[0]} in namespace {namespace}.", highlight=False)
     for number, (resource, name) in enumerate(refs):
         if number:
             console.print("\n---")
@@ -178,6 +188,10 @@ def _print_object_details(
         from faultlab_operator.common.masking import mask_manifest
 
         document = mask_manifest(document)
+    elif document.get("kind") == "Secret":  # As in kubectl. An annotation may repeat the values.
+        document["metadata"].pop("annotations", None)
+        data = document.get("data") or {}
+        document["data"] = {key: f"{len(b64decode(value))} bytes" for key, value in data.items()}
     conditions = document.get("status", {}).pop("conditions", [])
     sys.stdout.write(to_yaml(document))
     if conditions:

@@ -9,6 +9,7 @@ from typing import Any
 
 import httpx
 import pytest
+import yaml
 from rich.console import Console
 
 from faultlab_cli.cluster.kube import Kube
@@ -116,10 +117,36 @@ def test_what_manifests_describe_is_deleted_from_the_last_to_the_first(
     assert server.uid == "second"
 
 
+def test_a_deletion_needs_a_name(kube: Kube) -> None:
+    with pytest.raises(CliError, match="which one"):
+        printed(lambda c: objects.delete(kube, c, ["pod"], namespace="shop", wait_s=0))
+
+
+def test_a_kind_without_a_name_is_described_whole_and_secrets_by_their_sizes(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    def answer(request: httpx.Request) -> httpx.Response:
+        name = request.url.path.rpartition("/")[2]
+        answers = {
+            "v1": {"resources": [{"name": "secrets", "kind": "Secret", "namespaced": True}]},
+            "secrets": {"items": [{"metadata": {"name": "first"}}, {"metadata": {"name": "second"}}]},
+            "events": {"items": []},
+        }
+        secret = {"kind": "Secret", "metadata": {"name": name}, "data": {"key": "c2VzYW1l"}}
+        return httpx.Response(200, json=answers.get(name, secret))
+
+    kube = Kube(httpx.Client(transport=httpx.MockTransport(answer), base_url="https://api"), "shop")
+    objects.describe(kube, Console(), ["secrets"], namespace="shop")
+    described = list(yaml.safe_load_all(capsys.readouterr().out))
+    assert [(secret["metadata"]["name"], secret["data"]) for secret in described] == [
+        ("first", {"key": "6 bytes"}),
+        ("second", {"key": "6 bytes"}),
+    ]
+
+
 @pytest.mark.parametrize(
     ("words", "expected"),
     [
-        (["pod"], "which one"),
         (["pod/"], "is not KIND/NAME"),
         (["pod", "service/web"], "is not KIND/NAME"),
         ([","], "no resource is named"),
