@@ -3,6 +3,7 @@
 # Imports inside functions are deferred to keep start-up fast.
 
 import contextlib
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -98,7 +99,19 @@ def connect_existing(
             "--world kubernetes uses the cluster of your current kube context",
             code=code,
         )
+    warn_of_full_disk()
     return _connect_embedded(info.kubeconfig)
+
+
+def warn_of_full_disk() -> None:
+    """Prints a warning if the embedded world cannot store changes."""
+    from faultlab_cli.lab import get_home
+    from faultlab_embedded.world.disk import describe_full_disk
+
+    if full_disk := describe_full_disk(get_home()):
+        print(
+            f"Warning: {full_disk}. Until then, objects and their status may be out of date.", file=sys.stderr
+        )
 
 
 def _connect_embedded(kubeconfig: str) -> "Kube":

@@ -46,9 +46,12 @@ def down(
 
 def status(output: OutputOfWorld = Output.table) -> None:
     """Show whether the embedded world is running, and its addresses. Exits with 1 if it is not running."""
+    from faultlab_cli.cluster.contexts import warn_of_full_disk
     from faultlab_cli.lab import find_running
 
     info = find_running()
+    if info is not None:
+        warn_of_full_disk()
     if output is not Output.table:
         print_document(_build_status_document(info), output)
         raise typer.Exit(0 if info else 1)

@@ -26,6 +26,7 @@ from typing import Any
 from faultlab_embedded.images import service
 from faultlab_embedded.images.settings import ImageSettings
 from faultlab_embedded.node.runtime import syscalls as sc
+from faultlab_embedded.world.disk import describe_full_disk
 from faultlab_embedded.world.errors import WorldError
 from faultlab_embedded.world.home import WorldHome
 from faultlab_embedded.world.startup import is_launcher_gone, report_startup
@@ -54,6 +55,8 @@ def main() -> None:
         image_service, config["images_fd"] = service.start(ImageSettings(**settings), world_fds)
         world_fds.append(config["images_fd"])
     try:
+        if full_disk := describe_full_disk(home.path):
+            raise WorldError(full_disk)
         home.lock_alive()
         if is_launcher_gone(ready):  # It was interrupted before it could find this process by the lock.
             home.tidy()
@@ -74,7 +77,7 @@ def main() -> None:
         os.close(lifeline_write)
         _become_world(config, lifeline_read)
     os.close(lifeline_read)
-    os.write(2, f"supervisor {os.getpid()}, world {world}\n".encode())
+    _log(f"supervisor {os.getpid()}, world {world}")
     for fd in world_fds:
         os.close(fd)
     _supervise(world)
@@ -122,9 +125,11 @@ def _become_world(config: dict[str, Any], lifeline_fd: int) -> None:
         gc.set_threshold(_YOUNG_OBJECTS)
         gc.enable()
         code = run(config, lifeline_fd)
-    except WorldError as error:
-        report_startup(config["ready_fd"], error=str(error), kind="other")
     except BaseException as error:
+        cause = str(error) if isinstance(error, WorldError) else describe_full_disk(Path(config["home"]))
+        if cause:
+            report_startup(config["ready_fd"], error=cause, kind="other")
+            return
         import traceback
 
         traceback.print_exc()
@@ -132,8 +137,9 @@ def _become_world(config: dict[str, Any], lifeline_fd: int) -> None:
         kind = "namespaces" if refused and "mount" in str(error) else "other"
         report_startup(config["ready_fd"], error=f"{type(error).__name__}: {error}", kind=kind)
     finally:
-        sys.stdout.flush()
-        sys.stderr.flush()
+        with suppress(OSError):  # The log's disk may be full.
+            sys.stdout.flush()
+            sys.stderr.flush()
         os._exit(code)
 
 
@@ -157,7 +163,13 @@ def _supervise(world: int) -> None:
     signal.signal(signal.SIGALRM, kill)
     _, status = os.waitpid(world, 0)
     code = os.waitstatus_to_exitcode(status)
-    os.write(2, f"{time.strftime('%FT%TZ', time.gmtime())} the world ended with {code}\n".encode())
+    _log(f"{time.strftime('%FT%TZ', time.gmtime())} the world ended with {code}")
+
+
+def _log(line: str) -> None:
+    """Appends a line to the world's log, unless its disk is full."""
+    with suppress(OSError):
+        os.write(2, f"{line}\n".encode())
 
 
 if __name__ == "__main__":

@@ -75,6 +75,19 @@ try:
 except StartFailed as error:
     print(error)
 """
+ON_A_FULL_DISK = """
+exec 2>&1
+mount -t tmpfs -o size=8m none "$1" && export FAULTLAB_HOME="$1/home" || exit
+"$3" -c 'from faultlab_cli import lab; lab.world.up(lab.get_home())'
+"$2" get namespaces
+cat /dev/zero >"$1/filler"
+echo ===; "$2" status
+echo ===; "$2" get namespaces
+"$2" down
+cat /dev/zero >>"$1/filler"
+echo ===; "$2" up
+"$2" down
+"""
 CALLER = """
 import os, ssl, time, urllib.request
 account = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -374,6 +387,18 @@ def test_refused_namespaces_are_explained(tmp_path: Path) -> None:
     assert "--privileged" in message or "privileged container" in message
     assert "apparmor" not in message.lower(), "its setting does not apply to root"
     assert "--world simulation" in message
+
+
+def test_a_full_disk_is_named_by_status_get_and_up(tmp_path: Path) -> None:
+    require_namespaces()
+    faultlab = Path(sys.executable).with_name("faultlab")
+    command = ["unshare", "-Urm", "sh", "-c", ON_A_FULL_DISK, "-", tmp_path, faultlab, sys.executable]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=200, check=False)
+    roomy, *full = " ".join(ended.stdout.split()).split("===")
+    assert ["is full" in output for output in (roomy, *full)] == [False, True, True, True], ended
+    assert "kube-system" in full[1]
+    assert "Traceback" not in ended.stdout
+    assert 'File "' not in ended.stdout
 
 
 def test_asking_for_a_persistent_world_makes_it_one(home: Path, start_world: Start) -> None:
