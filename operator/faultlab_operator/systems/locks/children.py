@@ -8,6 +8,7 @@ from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.lock_reports import DashboardConfig
 from faultlab.contract.locks import LockersConfig
 from faultlab.contract.ports import ADMIN_PORT, CLIENT_PORT, LOCUST_PORT, PEER_PORT
+from faultlab_kube.labels import REPLACEABLE_TAG
 from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
     POD_SECURITY,
@@ -248,7 +249,11 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
         "containers": [container],
         "volumes": volumes,
     }
-    return _build_component(comparison, backend.name, backend.count, spec, claim)
+    servers = _build_component(comparison, backend.name, backend.count, spec, claim)
+    # Not on the pods, whose template must not change: that would restart the servers.
+    tag = IMAGES[backend.type].rpartition(":")[2]
+    servers["metadata"]["labels"] = {**servers["metadata"]["labels"], REPLACEABLE_TAG: tag}
+    return servers
 
 
 def _build_redis_command(backend: Backend) -> list[str]:
