@@ -33,7 +33,7 @@ class State(Enum):
     LOST = auto()
     PENDING = auto()
     DIVERTED = auto()
-    """Its job is in a state that it does not have without faults, as after a failure."""
+    """The object's job is in a state that the trial has not seen, as after a failure."""
     SETTLED = auto()
 
 

@@ -45,7 +45,7 @@ class ResponseTimes:
 
     def __init__(self) -> None:
         self._misfits: Counter[str] = Counter()
-        """By how many the reports that did not fit the clock outnumber those that did."""
+        """For each request type, the reports that did not fit the clock minus the reports that did."""
 
     def choose_ns(
         self, request_type: str, reported_ns: int, measured_ns: int, *, limit_ns: int, is_in_task: bool
