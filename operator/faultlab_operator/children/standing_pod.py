@@ -6,6 +6,7 @@ No controller of Kubernetes can do that: each of them adds a suffix to its pods'
 from typing import Final
 
 from faultlab_operator.children.common import CONFIG_HASH, IMAGE_ID, Object
+from faultlab_operator.children.load_token import build_token_variables, derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import cache
@@ -25,6 +26,11 @@ def build_revision(services: Services, config_hash: str) -> dict[str, str]:
     return {CONFIG_HASH: config_hash, IMAGE_ID: services.settings.image_id}
 
 
+def _build_token_variables(services: Services, pod: cache.Object) -> list[dict[str, str]]:
+    """Returns the variables that make the pod answer only this operator. They change with the agents' key."""
+    return build_token_variables(derive_token(services.key(), get_controller_uid(pod) or ""))
+
+
 async def delete_if_obsolete(services: Services, pod: cache.Object, config_hash: str) -> bool:
     """Deletes the pod if it has ended or is outdated, and returns whether it did. Raises KubeError."""
     metadata = pod["metadata"]
@@ -36,6 +42,8 @@ async def delete_if_obsolete(services: Services, pod: cache.Object, config_hash:
     else:
         annotations = metadata.get("annotations") or {}
         is_obsolete = not build_revision(services, config_hash).items() <= annotations.items()
+        env = pod["spec"]["containers"][0].get("env") or ()
+        is_obsolete |= any(variable not in env for variable in _build_token_variables(services, pod))
     if is_obsolete:
         await services.kube.delete("Pod", metadata["namespace"], metadata["name"], uid=metadata["uid"])
     return is_obsolete
@@ -45,11 +53,14 @@ async def keep_pod(services: Services, manifest: Object, config_hash: str) -> No
     """Creates the pod if it is missing, and deletes it if it has ended or is outdated. Raises KubeError.
 
     The deletion wakes the owner, whose next pass creates the successor. `config_hash` is a digest of all that
-    needs a new pod when it changes. Another owner's pod of the same name is left alone.
+    needs a new pod when it changes. Another owner's pod of the same name is left alone. The load's token is
+    added to the manifest.
     """
     metadata = manifest["metadata"]
     pod = services.cache.get("Pod", metadata["namespace"], metadata["name"])
     if pod is None:
+        container = manifest["spec"]["containers"][0]
+        container["env"] = [*container.get("env", ()), *_build_token_variables(services, manifest)]
         annotations = metadata.get("annotations", {}) | build_revision(services, config_hash)
         await services.kube.apply(manifest | {"metadata": metadata | {"annotations": annotations}})
     elif get_controller_uid(pod) == get_controller_uid(manifest):

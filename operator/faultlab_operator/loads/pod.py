@@ -46,7 +46,6 @@ from faultlab_operator.children.common import (
     build_config_map,
     build_http_probe,
 )
-from faultlab_operator.children.load_token import build_token_variables
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.loads.client import resolve_weights
 from faultlab_operator.loads.locustfile import DEFAULT_KEY
@@ -289,14 +288,13 @@ def build_load_children(
     options: Mapping[str, str] | None = None,
     certificates: str = "",
     secrets: SecretCopy | None = None,
-    token: str = "",
     pulls: PullPolicies = DEFAULT_PULLS,
     progress: LoadProgress = _NO_PROGRESS,
 ) -> list[Object]:
     """Returns the load's ConfigMap and Pod.
 
     The pod refers to no Secret except `secrets`, and gets `certificates`, the CA of `tls`, through its
-    ConfigMap. The pod serves only requests with `token`.
+    ConfigMap.
     `progress` is that of the load's earlier pods.
     """
     name = load.metadata.name
@@ -331,7 +329,7 @@ def build_load_children(
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {**metadata, "annotations": mesh_annotations},
-        "spec": _build_pod_spec(load, tls, image, pulls, token, secrets),
+        "spec": _build_pod_spec(load, tls, image, pulls, secrets),
     }
     pod["spec"]["containers"][0]["env"].append(
         {"name": PROGRESS, "value": msgspec.json.encode(progress).decode()}
@@ -368,7 +366,6 @@ def _build_pod_spec(
     tls: Tls | None,
     image: str,
     pulls: PullPolicies,
-    token: str,
     secrets: SecretCopy | None,
 ) -> Object:
     """Returns the spec of the pod that runs `faultlab-load` once, with resources for its workers."""
@@ -376,7 +373,6 @@ def _build_pod_spec(
     mounts = [{"name": name, "mountPath": folder, "readOnly": True} for name, folder, _ in files]
     volumes = [{"name": name, **source} for name, _, source in files]
     env: list[Object] = [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
-    env += build_token_variables(token)
     if secrets is not None and load.spec.own_code is not None:
         env += secrets.to_env()
     if (code := convert_locustfile(load, secrets.variables if secrets else ())) and code.requirements:

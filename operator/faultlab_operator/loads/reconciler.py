@@ -219,7 +219,6 @@ class LoadTestReconciler:
             certificates=certificates,
             secrets=secrets,
             options=clients.load_options(system),
-            token=self._derive_token(load),
             pulls=settings.pull_policies,
             progress=progress,
         )
@@ -228,7 +227,7 @@ class LoadTestReconciler:
         """Returns a digest of the settings whose change needs a new pod. A pod follows users and rate."""
         fixed = load.spec.model_dump(mode="json", exclude={"users", "arrival"})
         login = SYSTEMS[system.kind_name].clients.login(system)
-        return compute_digest(fixed, self._services.settings.image, login, self._derive_token(load))
+        return compute_digest(fixed, self._services.settings.image, login)
 
     def _find_system(self, load: LoadTest) -> Resource | None:
         """Returns the load's system, or None if it does not exist or is invalid."""
@@ -247,7 +246,8 @@ class LoadTestReconciler:
         services = self._services
         address = (pod.get("status") or {}).get("podIP")
         if address and not has_ended(pod) and not is_terminating(pod):
-            services.loads.follow(key.namespace, key.name, address, token=self._derive_token(load))
+            token = derive_token(services.key(), load.metadata.uid)
+            services.loads.follow(key.namespace, key.name, address, token=token)
         else:
             services.loads.forget(key.namespace, key.name)
         status = services.loads.get_status(key.namespace, key.name)
@@ -392,10 +392,6 @@ class LoadTestReconciler:
             await self._services.loads.relocate(namespace, load.metadata.name, current)
         except MemberUnreachable as error:
             log.warning("%s; it is tried again", error)
-
-    def _derive_token(self, load: LoadTest) -> str:
-        """Returns the token that is valid for this load only, derived from the operator's key and its uid."""
-        return derive_token(self._services.key(), load.metadata.uid)
 
     async def _write_status(
         self,

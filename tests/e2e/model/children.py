@@ -23,8 +23,11 @@ _UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _ASSIGNED_BY_KUBERNETES = ("clusterIP", "clusterIPs", "volumeName")
 _OWN_VARIABLES = (PROGRESS, TOKEN_DIGEST)
 """Variables of a load's pod: the counts of its earlier pods, and what follows from the LoadTest's uid."""
-_OWN_FIELDS = re.compile(r"ConfigMap/\S+ config.json (seed|keyPrefix|members \d+ id)")
-"""The paths of values that follow from a LoadTest's uid, or from when a member joined its cluster."""
+_OWN_FIELDS = re.compile(
+    r"ConfigMap/\S+ config.json (seed|keyPrefix|members \d+ id)"
+    r"|Pod/\S+-locust-0 labels controller-revision-hash"
+)
+"""The paths of values that follow from a resource's uid, or from when a member joined its cluster."""
 _FORMER_ID = re.compile(rf"Pod/\S+ annotations {REFUSED_AS}")
 """A replaced member keeps its pod if the kubelet restarts it first. The pod's last exit is then still the
 refusal, and only this annotation tells the operator that the refusal concerns an earlier id."""

@@ -110,6 +110,7 @@ class Lab:
     services: Services
     queue: WorkQueue
     deleted_pods: list[str] = field(default_factory=list)
+    key: str = "the key of the agents"
 
     def apply(self, kind: str, name: str, spec: dict[str, Any]) -> dict[str, Any]:
         return self.registry.apply(
@@ -201,7 +202,7 @@ async def running_lab(
         hub.listen(queue.wake)
         loads.listen(lambda namespace, name: queue.wake(Key("LoadTest", namespace, name)))
         settings = settings or Settings(locust_url="http://loads.invalid")
-        services = Services(settings, clock, cache, kube, hub, loads, http, queue.wake)
+        services = Services(settings, clock, cache, kube, hub, loads, http, queue.wake, key=lambda: lab.key)
         systems = {kind: system.reconciler(services) for kind, system in SYSTEMS.items()}
         lab = Lab(registry, services, queue)
         reconcilers = {**systems, "LoadTest": LoadTestReconciler(services)}

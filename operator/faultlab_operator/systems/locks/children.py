@@ -80,7 +80,7 @@ def build_server_children(
 
 
 def build_client_children(
-    comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS, token: str = ""
+    comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[tuple[Object, Object]]:
     """Returns a ConfigMap and its Pod for each backend's clients, and for its holder.
 
@@ -95,7 +95,6 @@ def build_client_children(
             metadata = comparison.metadata
             config = _build_lockers_config(comparison, backend, role, pod)
             spec = _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard)
-            spec["containers"][0]["env"] = build_token_variables(token)
             spec["restartPolicy"] = "Always" if comparison.is_standing else "Never"
             config_map = build_config_map(f"{pod}-config", kind, metadata, labels, config)
             pod_metadata = build_child_metadata(pod, kind, metadata, labels)

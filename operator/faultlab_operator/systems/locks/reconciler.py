@@ -71,9 +71,7 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         self._follow(key, comparison, pods)
         self._follow_dashboard(key, comparison)
         settings = self._services.settings
-        clients = build_client_children(
-            comparison, settings.image, settings.pull_policies, self._derive_token(comparison)
-        )
+        clients = build_client_children(comparison, settings.image, settings.pull_policies)
         with block_on_refusal():
             children = await self._prepare_servers(key, comparison)
             children += [config_map for config_map, _ in clients]
@@ -86,7 +84,7 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         return await self._write_status(key, comparison, self._get_pods(key, comparison), blocked.condition)
 
     def _derive_token(self, comparison: LockComparison) -> str:
-        """Returns the token that the comparison's clients and dashboard demand, as a load does."""
+        """Returns the token that the comparison's dashboard demands, as a load does."""
         return derive_token(self._services.key(), comparison.metadata.uid)
 
     def _get_pods(self, key: Key, comparison: LockComparison) -> Pods:
@@ -102,9 +100,8 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         settings = self._services.settings
         backends = {f"{key.name}-{backend.name}": backend for backend in comparison.spec.backends}
         children: list[Object] = []
-        for child in build_server_children(
-            comparison, settings.image, settings.pull_policies, self._derive_token(comparison)
-        ):
+        token = self._derive_token(comparison)
+        for child in build_server_children(comparison, settings.image, settings.pull_policies, token):
             name = child["metadata"]["name"]
             if child["kind"] == "RaftCluster":
                 cluster = self._services.cache.get("RaftCluster", key.namespace, name)
@@ -173,13 +170,8 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         hub = self._services.loads
         pod = get_own_pod(self._services.cache, key.namespace, name, comparison.metadata.uid) or {}
         if address := (pod.get("status") or {}).get("podIP"):
-            hub.follow(
-                key.namespace,
-                make_hub_name(name),
-                address,
-                token=self._derive_token(comparison),
-                notify=False,
-            )
+            token = self._derive_token(comparison)
+            hub.follow(key.namespace, make_hub_name(name), address, token=token, notify=False)
         else:
             hub.forget(key.namespace, make_hub_name(name))
 

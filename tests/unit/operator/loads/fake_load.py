@@ -27,11 +27,13 @@ class FakeLoad:
         self.due: float | None = None
         self.users = 20
         self.plan: dict[str, Any] = {}
+        self.authorizations: dict[str, str] = {}
         self.port = free_port()
         self._runner: web.AppRunner | None = None
 
     async def start(self) -> None:
         app = web.Application()
+        app.on_response_prepare.append(self._note_authorization)
         app.add_routes(
             [
                 web.get("/faultlab/status", self._status),
@@ -48,6 +50,9 @@ class FakeLoad:
         if self._runner is not None:
             await self._runner.cleanup()
             self._runner = None
+
+    async def _note_authorization(self, request: web.Request, _response: web.StreamResponse) -> None:
+        self.authorizations[request.path] = request.headers.get("Authorization", "")
 
     async def _status(self, _request: web.Request) -> web.Response:
         window = LoadWindow(400.04, 200.0, 400, 0, 0, 1.234, 9.876)

@@ -1,11 +1,13 @@
 """A standing load outlives its pods, unless it was stopped or has failed by itself."""
 
 import asyncio
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from faultlab.contract.labels import SCENARIO
+from faultlab.contract.load import TOKEN_DIGEST, may_serve
 from faultlab_embedded.store.errors import Invalid
 from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
@@ -74,6 +76,25 @@ async def test_it_comes_back_and_goes_on_counting(lab: Lab, load: FakeLoad, loss
     await until(lambda: phase(lab) == "Running")
     status = get_status(lab)
     assert (status["ok"], status["operations"], status["restarts"]) == (107, 117, 1)
+
+
+async def test_its_pod_demands_the_token_that_the_operator_sends(
+    lab: Lab, load: FakeLoad, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await started(lab, STANDING)
+    await lab.services.loads.finish(NAMESPACE, "demo")
+    await lab.services.loads.fetch_history(NAMESPACE, "demo", tmp_path / "history", max_bytes=100)
+    env = lab.get("Pod", "demo-load")["spec"]["containers"][0]["env"]
+    monkeypatch.setenv(TOKEN_DIGEST, next(entry["value"] for entry in env if entry["name"] == TOKEN_DIGEST))
+    for path in ("/faultlab/finish", "/faultlab/history"):
+        assert (may_serve(path, load.authorizations[path]), may_serve(path, "")) == (True, False)
+
+
+async def test_a_new_key_replaces_its_pod(lab: Lab) -> None:
+    await started(lab, STANDING)
+    uid = get_pod_uid(lab)
+    lab.key = "a new key"
+    await wait_for_successor(lab, uid)
 
 
 async def test_its_own_error_is_final(lab: Lab) -> None:

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from faultlab.contract.load import TOKEN_DIGEST
 from faultlab_operator.children import standing_pod
 from faultlab_operator.core import Key
 from faultlab_operator.systems.locks.children import build_client_children, build_server_children
@@ -75,6 +76,12 @@ def apply_as_0_5_0(lab: Lab, spec: dict[str, Any]) -> None:
 def collect_etcd_pods(lab: Lab) -> None:
     for index in range(3):
         lab.registry.delete("pods", NAMESPACE, f"demo-etcd-{index}", grace_seconds=0)
+
+
+async def test_the_clients_and_the_dashboard_demand_a_token(lab: Lab) -> None:
+    await start(lab, STANDING)
+    for pod in (lab.get("Pod", HOLDER), lab.get("StatefulSet", "demo-locust")["spec"]["template"]):
+        assert TOKEN_DIGEST in [variable["name"] for variable in pod["spec"]["containers"][0]["env"]]
 
 
 @pytest.mark.parametrize("how", ["deleted", "evicted"])
