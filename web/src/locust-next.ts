@@ -34,7 +34,7 @@ export async function followLoads(notice: HTMLElement): Promise<void> {
       notice.replaceChildren(status, report, el("a", { href: `${ROOT}?all`, style: "color: inherit" }, "All loads and reports"));
       const refusal = await fetchRefusal(new URL("login", ROOT));
       // Locust's buttons cannot show a refusal.
-      if (refusal) notice.prepend(el("style", {}, "header .MuiButton-contained { display: none }"), el("span", { role: "note" }, `Stop and Edit are locked. ${refusal}`));
+      if (refusal) notice.prepend(el("style", {}, "header .MuiButton-contained { display: none }"), el("span", { role: "note" }, `Changing this load needs the lab’s token. ${refusal}`));
     }
     if (own && loads) {
       const current = loads.find(({ uid }) => uid === own?.uid);

@@ -63,8 +63,9 @@ class Page {
     view.onDrawn = (state) => {
       this.#empty.hidden = !!run || !this.#connected || view.systems.childElementCount > 0;
       // Its commands depend on the world.
-      renderIfChanged(this.#empty, state.world, () => [
-        el("h2", {}, this.#scope.system ? `No system named ${this.#scope.system} is running` : "Nothing is running"), el("p", {}, "Press “Run a scenario”, or take one of these ways in:"),
+      renderIfChanged(this.#empty, state.world + this.#actions.refusal, () => [
+        el("h2", {}, `${this.#scope.system ? `No system named ${this.#scope.system}` : "Nothing"} is ${this.#actions.refusal ? "visible without the token" : "running"}`),
+        el("p", {}, "Press “Run a scenario”, or take one of these ways in:"),
         drawWaysIn({ see: () => this.#actions.offerScenarios(), learn: "?learn", test: "manual/your-own-service.html" }),
       ]);
       this.#proofs.update();
@@ -131,7 +132,7 @@ class Page {
   async #showRefusal(): Promise<void> {
     const refusal = (this.#actions.refusal = await fetchRefusal());
     this.#locked.hidden = !refusal;
-    setText(this.#locked, `Your own systems, past runs and actions are locked. ${refusal}`);
+    setText(this.#locked, `Without the lab’s token, this page has no past runs, no actions, and only the systems that the lab runs itself. ${refusal}`);
   }
 
   #showPlaybackStatus(): void {

@@ -79,7 +79,7 @@ class Access:
             else f"kubectl -n {settings.namespace} exec deployment/faultlab-operator -- "
             "faultlab-operator --page"
         )
-        self._refusal = f"Open the link with the lab's token, which this prints: {command}\n"
+        self._refusal = f"For the link that unlocks it, run: {command}\n"
 
     def routes(self) -> list[web.RouteDef]:
         """Returns the routes of `/login`. GET answers as `get_refusal` does."""
@@ -148,4 +148,4 @@ def get_refusal(request: web.Request) -> str:
 def require_token(request: web.Request) -> None:
     """Raises HTTPForbidden unless the request is authorized."""
     if refusal := get_refusal(request):
-        raise web.HTTPForbidden(text=f"This is locked. {refusal}")
+        raise web.HTTPForbidden(text=f"This needs the lab's token. {refusal}")

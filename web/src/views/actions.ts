@@ -129,7 +129,7 @@ class Form {
 
   constructor(private readonly refusal: string) {
     this.copy.addEventListener("click", () => void this.#copy());
-    this.status.append(refusal);
+    if (refusal) this.status.append(`This needs the lab’s token. ${refusal}`);
   }
 
   drawDurationSelect(): HTMLElement {

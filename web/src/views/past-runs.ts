@@ -32,6 +32,6 @@ export async function showPastRuns(panel: Panel, namespace?: string): Promise<vo
       runs.length > 1 && el("div", { class: "deeds" }, compareButton),
       el("p", { class: "links" }, el("a", { href: "runs" }, "All runs with their files")));
   } catch (error) {
-    panel.open("Past runs", el("p", {}, `They cannot be listed. ${(error as Error).message}`));
+    panel.open("Past runs", el("p", {}, `They cannot be listed: ${(error as Error).message}`));
   }
 }

@@ -96,7 +96,7 @@ class FakeHub:
             self.started,
         )  # fmt: skip
 
-    def follow(self, _namespace: str, name: str, address: str, *, notify: bool) -> None:
+    def follow(self, _namespace: str, name: str, address: str, *, notify: bool, **_: str) -> None:
         assert not notify
         self.followed[name] = address
 
