@@ -222,7 +222,7 @@ class FaultReconciler:
 
         A sync would then undo the permitted faults across namespaces.
         """
-        return not self._access.loaded and any(map(needs_check, self._faults.all()))
+        return not self._access.loaded and any(map(needs_check, self._faults.open()))
 
     def _forget_gone(self) -> None:
         """Drops all state that is kept in memory for faults that no longer exist."""
@@ -243,11 +243,11 @@ class FaultReconciler:
     def _is_any_wanted(self) -> bool:
         """Returns whether any fault should be active now."""
         now = self._services.clock.now()
-        return any(is_wanted(fault, now) for fault in self._faults.all())
+        return any(is_wanted(fault, now) for fault in self._faults.open())
 
     def _compute_wanted(self) -> InjectionsByNode:
         """Returns the injections that each node should have now, leaving out unauthorized faults."""
-        permitted = [fault for fault in self._faults.all() if self._access.find_refusal(fault) is None]
+        permitted = [fault for fault in self._faults.open() if self._access.find_refusal(fault) is None]
         return compute_wanted(permitted, self._locate_with_predecessors, self._services.clock.now())
 
     def _locate_with_predecessors(self, fault: FaultResource) -> dict[str, PodLocation]:
@@ -285,10 +285,10 @@ class FaultReconciler:
         # could each overlook that the other has the same targets.
         async with self._choosing:
             try:
-                status = await choose(self._services, self._agents, fault, self._faults.all())
+                status = await choose(self._services, self._agents, fault, self._faults.open())
                 chosen = fault.model_copy(update={"status": status})
                 check_room(
-                    chosen, self._faults.all(), self._locate_with_predecessors, self._services.clock.now()
+                    chosen, self._faults.open(), self._locate_with_predecessors, self._services.clock.now()
                 )
                 proxy_warning = await self._check_network(fault, status)
             except NotYet as error:
@@ -313,7 +313,7 @@ class FaultReconciler:
             self._continuity.note_choice(fault, self._services.cache)
             write.condition("Selected", True, "Chosen", kind.describe(fault))
             await write.save("Selected", kind.describe(fault))
-        if all(known.id != fault.id for known in self._faults.all()):
+        if all(known.id != fault.id for known in self._faults.open()):
             return 0.0  # Deleted meanwhile; one of the same name is another fault.
         if kind.api is not None:
             return 0.0  # It cannot be undone, so the next pass acts on the choice as it was stored.
@@ -344,7 +344,7 @@ class FaultReconciler:
 
     def _find_faulted_pods(self, scope: Scope) -> set[str]:
         """Returns the pod names in the scope's namespace that an active or healing fault affects."""
-        return find_faulted_pods(self._faults.all(), scope.system.namespace, self._services.clock.now())
+        return find_faulted_pods(self._faults.open(), scope.system.namespace, self._services.clock.now())
 
     async def _wait_to_choose(
         self, fault: FaultResource, write: FaultStatusWriter, error: NotYet
@@ -502,7 +502,7 @@ class FaultReconciler:
     async def _note_replacements(self, fault: FaultResource, write: FaultStatusWriter) -> bool:
         """Follows or reports replaced pods. Returns whether the next proof must wait for a successor."""
         await self._continuity.follow_successors(fault, write, self._faults.all(), self._services)
-        changing = find_pods_being_replaced(fault, self._faults.all())
+        changing = find_pods_being_replaced(fault, self._faults.open())
         if not any(side.follow for side in fault.spec.all_sides):
             await self._continuity.note_replacement(fault, write, self._services.cache, changing)
         await self._continuity.admit_newcomers(fault, write, self._faults.all(), self._services)

@@ -15,6 +15,7 @@ from pydantic import ValidationError
 from faultlab_chaos.contract.wire import MAX_BODY_BYTES, MAX_INJECTIONS_PER_OWNER, AnyInjection
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.cache import Cache, Object
+from faultlab_operator.core.keys import Key, get_object_key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.leases import InjectionsByNode
@@ -65,18 +66,42 @@ class FaultIndex:
     """The valid faults in the cache, each version parsed once. Treat them as read-only."""
 
     def __init__(self, cache: Cache) -> None:
-        self._cache = cache
-        self._parsed: dict[int, tuple[Object, FaultResource | None]] = {}
+        self._all: dict[Key, FaultResource] = {}
+        self._open: dict[Key, FaultResource] = {}
+        self._changed: dict[Key, Object] = {}
+        for kind in FAULTS:
+            self._changed.update((get_object_key(obj), obj) for obj in cache.list(kind))
+        cache.listen(self._on_change)
 
     def all(self) -> list[FaultResource]:
-        """Returns the valid faults of every kind in the cache, parsing only those that have changed."""
-        # The cache never changes an object in place, and holding the object keeps its id unique.
-        current: dict[int, tuple[Object, FaultResource | None]] = {}
-        for kind in FAULTS:
-            for obj in self._cache.list(kind):
-                current[id(obj)] = self._parsed.get(id(obj)) or (obj, parse_fault(obj))
-        self._parsed = current
-        return [fault for _, fault in self._parsed.values() if fault is not None]
+        """Returns the valid faults of every kind."""
+        self._parse_changes()
+        return list(self._all.values())
+
+    def open(self) -> list[FaultResource]:
+        """Returns those whose heal has not been proven, which are few even late in a long timeline."""
+        self._parse_changes()
+        return list(self._open.values())
+
+    def _on_change(self, key: Key, _before: Object | None, now: Object | None) -> None:
+        if key.kind not in FAULTS:
+            return
+        if now is not None:
+            self._changed[key] = now
+            return
+        for known in (self._changed, self._all, self._open):
+            known.pop(key, None)
+
+    def _parse_changes(self) -> None:
+        for key, obj in self._changed.items():
+            self._open.pop(key, None)
+            if (fault := parse_fault(obj)) is None:
+                self._all.pop(key, None)
+                continue
+            self._all[key] = fault
+            if not fault.status.heal_verified_at:
+                self._open[key] = fault
+        self._changed.clear()
 
 
 def seconds_until_begin(fault: FaultResource, now: datetime) -> float:
