@@ -44,7 +44,10 @@ async def test_a_fault_waits_for_room_and_the_others_stay(
         assert await reconciler.reconcile(delay) is not None
         assert (lab.status(delay)["state"], lab.status(delay)["reason"]) == ("Refused", "NodeFull")
         assert all(len(held) == 1 for held in lab.agents.held.values())
-    assert state.should_retry(state.parse_fault(lab.cache.get(*delay)))
+        monkeypatch.setattr(state, limit, 10**6 if "BYTES" in limit else 1)
+        await lab.kube.delete(*cut)
+        await reconciler.reconcile(delay)
+    assert lab.conditions(delay)["Selected"] == "True"
 
 
 async def test_a_fault_whose_injections_cannot_be_built_stops_no_renewal(
