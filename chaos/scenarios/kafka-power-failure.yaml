@@ -223,7 +223,7 @@ spec:
           mode: all
           action: {loseUnsynced: true}
           path: /var/lib/kafka/data
-          exclude: ["/*.index", "/*.timeindex"]  # Kafka maps these, and rebuilds them from the log.
+          exclude: ["/*.index*", "/*.timeindex*"]  # Kafka maps these, and rebuilds them from the log.
           duration: 27s
     - at: 25s
       fault:

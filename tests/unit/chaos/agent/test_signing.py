@@ -7,8 +7,10 @@ import pytest
 from aiohttp.test_utils import TestClient, TestServer
 
 from faultlab_chaos.agent import server
+from faultlab_chaos.contract.cpu import ReadCpu
 from faultlab_chaos.contract.signing import CHALLENGE_HEADER, CHALLENGE_PERIOD_S, Response, Signer
-from faultlab_chaos.contract.wire import InjectionsStatus
+from faultlab_chaos.contract.wire import InjectionsStatus, Problem
+from faultlab_cli.witness.cluster import WitnessCluster
 
 from tests.support.agents import KEY, NODE, make_verifier, send_signed
 from tests.support.fake_clocks import ManualClock
@@ -81,6 +83,15 @@ async def test_another_node_refuses_a_request_even_with_its_own_challenge(lab):
 async def test_a_changed_request_is_refused(lab, method, path, body):
     agent = await lab.start()
     assert (await agent.request(method, path, data=body, headers=await sign_unsent(agent))).status == 401
+
+
+async def test_witness_signs_its_requests(lab, monkeypatch):
+    agent = await lab.start()
+    monkeypatch.setattr(server, "read_cpu", lambda *_: Problem("served"))
+    monkeypatch.setattr(WitnessCluster, "_key", KEY)
+    monkeypatch.setattr(WitnessCluster, "_forward_to_agent", lambda *_: agent.port)
+    with WitnessCluster(Mock(), "lab") as cluster:
+        assert await cluster.post(NODE, "/v1/cpu", ReadCpu(()), Problem) == Problem("served")
 
 
 async def test_neither_the_key_itself_nor_garbage_is_accepted(lab):
