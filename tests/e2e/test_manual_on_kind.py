@@ -135,6 +135,13 @@ def test_the_page_and_a_new_key(reader: Reader) -> None:
         wait_until(lambda: f"127.0.0.1:{page}" in output.read_text(), "it forwards")
         with urllib.request.urlopen(f"http://127.0.0.1:{page}/", timeout=30) as answer:
             assert b"Faultlab" in answer.read()
+        reader.type(
+            "TOKEN=$(kubectl -n faultlab-system get secret faultlab-token -o jsonpath='{.data.key}' "
+            "| base64 -d)",
+            lasts=True,
+        )
+        fetch = 'curl -H "X-Faultlab-Token: $TOKEN" http://localhost:8080/v1/runs'
+        assert '"runs"' in reader.type(fetch, instead={"8080": str(page)})
     old = token_of(reader)
     reader.type("kubectl -n faultlab-system delete secret faultlab-agent faultlab-token")
     reader.type("kubectl -n faultlab-system delete pods -l app.kubernetes.io/part-of=faultlab")
@@ -152,6 +159,11 @@ def test_namespaces_and_rights(reader: Reader) -> None:
     reader.type("kubectl annotate namespace mine faultlab.dev/allow-faults-from=team-a,team-b")
     reader.type("kubectl label namespace mine faultlab.dev/pod-faults=enabled")
     reader.type("kubectl label namespace mine faultlab.dev/diagnostics=enabled")
+    reader.type(
+        "kubectl -n faultlab-system create role faultlab-token --verb=get --resource=secrets "
+        "--resource-name=faultlab-token"
+    )
+    reader.shell("kubectl -n faultlab-system delete role faultlab-token")
     assert "scenarios.faultlab.dev" in reader.type(
         "kubectl auth can-i --list -n faultlab --as system:serviceaccount:faultlab-system:faultlab-operator"
     )
