@@ -11,7 +11,7 @@ import { setWorld } from "./ui/world.ts";
 import { findCurrentRun } from "./model/state.ts";
 import { MAX_HISTORY_S, measureClockOffsetMs, followStream, fetchProofs, fetchReplay } from "./model/feed.ts";
 import { Scope } from "./model/namespaces.ts";
-import { fetchRefusal } from "./model/session.ts";
+import { addSessionKey, fetchRefusal } from "./model/session.ts";
 import { Panel } from "./ui/panel.ts";
 import { showPastRuns } from "./views/past-runs.ts";
 import { ProofsCard } from "./views/proofs.ts";
@@ -130,7 +130,7 @@ class Page {
 
   /** Says what is hidden without the token. A lab that has restarted may have a new one. */
   async #showRefusal(): Promise<void> {
-    const refusal = (this.#actions.refusal = await fetchRefusal());
+    const refusal = (this.#actions.refusal = await fetchRefusal(addSessionKey("login")));
     this.#locked.hidden = !refusal;
     setText(this.#locked, `Without the lab’s token, this page has no past runs, no actions, and only the systems that the lab runs itself. ${refusal}`);
   }

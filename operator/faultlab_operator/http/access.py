@@ -3,9 +3,9 @@
 A program sends the token in `TOKEN_HEADER`. A browser cannot add a header to a link or to Locust's requests,
 so `POST /login` trades the token for two values that are derived from it:
 
-- An HttpOnly cookie, which reads everything and controls the loads. `guard` keeps other sites from using it.
-- A CSRF key, which the page sends in `TOKEN_HEADER` beside the cookie to change anything else. Browsers send
-  a cookie to every port of its host, so the cookie alone must not inject faults.
+- An HttpOnly cookie. It is enough for the loads' port. `guard` keeps other sites from using it.
+- A session key, which the page keeps in its origin's storage, and sends as `?session=` beside the cookie.
+  Browsers send a cookie to every port of its host, so the pages' port accepts neither without the other.
 
 The browser does not keep the token itself, because a load's page may run a user's scripts.
 """
@@ -19,7 +19,8 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from faultlab.contract.web_ui import TOKEN_HEADER
-from faultlab_operator.http.guard import SAFE_METHODS
+from faultlab_operator.http.guard import DENY_ALL_POLICY, SAFE_METHODS
+from faultlab_operator.report.inline import format_source_hash
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
@@ -62,6 +63,11 @@ OPEN_LOCUST_PATHS: Final = re.compile(
 OPEN_KINDS: Final = SYSTEMS.keys() - {"ExistingSystem"}
 """The kinds of the lab's own systems."""
 _REFUSAL: Final = web.RequestKey("refusal", str)
+_ADD_SESSION_KEY: Final = (
+    "const url = new URL(location); "
+    'url.searchParams.set("session", localStorage.getItem("faultlab-session")); location.replace(url)'
+)
+"""A script that repeats a navigation with the session key, so that plain links to runs work."""
 
 
 class Access:
@@ -93,6 +99,13 @@ class Access:
         method = "GET" if request.method in SAFE_METHODS else request.method
         # Without a resource, the handler answers 404 or 405.
         if resource is not None and f"{method} {resource.canonical}" not in OPEN_ROUTES:
+            is_link = "text/html" in request.headers.get("Accept", "") and "session" not in request.query
+            if is_link and get_refusal(request) and self._has_cookie(request):
+                policy = f"{DENY_ALL_POLICY}; script-src {format_source_hash(_ADD_SESSION_KEY)}"
+                page = f"<!doctype html><script>{_ADD_SESSION_KEY}</script>"
+                return web.Response(
+                    text=page, content_type="text/html", headers={"Content-Security-Policy": policy}
+                )
             require_token(request)
         return await handler(request)
 
@@ -100,7 +113,7 @@ class Access:
         return web.Response(text=get_refusal(request))
 
     async def _log_in(self, request: web.Request) -> web.Response:
-        """Sets the cookie, and serves the CSRF key and the page to go on to. It takes the token itself.
+        """Sets the cookie, and serves the session key and the page to go on to. It takes the token itself.
 
         If the two ports have different host names, the browser goes to the loads' port for its cookie there,
         and then back.
@@ -124,13 +137,13 @@ class Access:
     def _has_token(self, request: web.Request) -> bool:
         return self._matches(request.headers.get(TOKEN_HEADER, ""), self._get_token())
 
+    def _has_cookie(self, request: web.Request) -> bool:
+        return self._matches(request.cookies.get(self._cookie, ""), self._derive("cookie"))
+
     def _has_session(self, request: web.Request) -> bool:
-        """Returns whether the request has the cookie, and the CSRF key if it needs that too."""
-        return self._matches(request.cookies.get(self._cookie, ""), self._derive("cookie")) and (
-            self._serves_loads
-            or request.method in SAFE_METHODS
-            or self._matches(request.headers.get(TOKEN_HEADER, ""), self._derive("key"))
-        )
+        """Returns whether the request has the cookie and, on the pages' port, the session key."""
+        has_key = self._matches(request.query.get("session", ""), self._derive("key"))
+        return self._has_cookie(request) and (has_key or self._serves_loads)
 
     def _derive(self, purpose: str) -> str:
         return hmac.new(self._get_token().encode(), purpose.encode(), "sha256").hexdigest()

@@ -1,7 +1,7 @@
 /** The course on the lab's page, where a lesson runs on real processes. The page loads this on demand. */
 
 import { followStream } from "../model/feed.ts";
-import { getCsrfHeader } from "../model/session.ts";
+import { addSessionKey } from "../model/session.ts";
 import { el, setText } from "../ui/dom.ts";
 import { setWorld } from "../ui/world.ts";
 import { MAX_ANIMATED_AGE_MS, View } from "../views/view.ts";
@@ -68,11 +68,11 @@ class LabSource implements Source {
     // The lab's picture appears later, when scrolling would surprise the student, so reserve its space now.
     progressArea.classList.add("roomy");
     progressArea.scrollIntoView({ block: "start" });
-    const { uid } = await fetchJson<{ uid: string }>(`${address}?${query}`, { method: "POST", headers: getCsrfHeader() });
+    const { uid } = await fetchJson<{ uid: string }>(addSessionKey(`${address}?${query}`), { method: "POST" });
     const stopFollowing = this.#showLab(progressArea);
     try {
       for (let poll = 0; poll < MAX_POLLS; poll++) {
-        const response = await fetchOrThrow(`${address}/${encodeURIComponent(uid)}?${query}`, { signal });
+        const response = await fetchOrThrow(addSessionKey(`${address}/${encodeURIComponent(uid)}?${query}`), { signal });
         if (response.status !== 202) return (await response.json()) as Played;
         const { phase, elapsedMs, expectedMs } = (await response.json()) as Progress;
         const expected = elapsedMs > expectedMs ? ", taking longer" : ` of about ${Math.round(expectedMs / 1000)} s`;

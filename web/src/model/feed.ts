@@ -1,6 +1,7 @@
 /** Fetches changes from the lab: the live stream, or a whole past run. */
 
 import type { Change, Difference, Summary, Proof } from "./contract.ts";
+import { addSessionKey } from "./session.ts";
 
 const RETRY_MS = 2000;
 /** How much history the page loads at first, and how much when the user asks for all that the lab keeps. */
@@ -13,7 +14,7 @@ export function followStream(onChange: (change: Change) => void, onConnection: (
   let retry: ReturnType<typeof setTimeout> | undefined;
   let backS = historyS;
   const open = (): void => {
-    source = new EventSource(`v1/lab/stream?back=${backS}`);
+    source = new EventSource(addSessionKey(`v1/lab/stream?back=${backS}`));
     source.onopen = () => onConnection(true);
     source.onmessage = (event: MessageEvent<string>) => {
       // Skip changes that were already received.
@@ -42,7 +43,7 @@ export async function measureClockOffsetMs(): Promise<number> {
 
 /** Fetches a JSON document. Throws an Error with the lab's explanation if the lab refuses. */
 async function fetchDocument<T>(address: string): Promise<T> {
-  const response = await fetch(address);
+  const response = await fetch(addSessionKey(address));
   if (!response.ok) throw new Error((await response.text()) || `the lab answered ${response.status}`);
   return (await response.json()) as T;
 }
@@ -53,7 +54,7 @@ export async function fetchReplay(run: string): Promise<Change[]> {
 
 /** Fetches the proofs of a past run's failed checks. Returns none if the request fails. */
 export async function fetchProofs(run: string): Promise<Proof[]> {
-  const response = await fetch(`v1/runs/${encodeURIComponent(run)}/proofs`).catch(() => undefined);
+  const response = await fetch(addSessionKey(`v1/runs/${encodeURIComponent(run)}/proofs`)).catch(() => undefined);
   return response?.ok ? (((await response.json()) as { proofs?: Proof[] }).proofs ?? []) : [];
 }
 
@@ -81,7 +82,7 @@ export function fetchRun(run: string): Promise<PastRun> {
 
 /** Fetches the settings in which a run differs from an earlier run. */
 export async function fetchDifferences(before: string, after: string): Promise<Difference[]> {
-  const response = await fetch(`v1/runs/${encodeURIComponent(after)}/differences?from=${encodeURIComponent(before)}`);
+  const response = await fetch(addSessionKey(`v1/runs/${encodeURIComponent(after)}/differences?from=${encodeURIComponent(before)}`));
   return response.ok ? (((await response.json()) as { settings?: Difference[] }).settings ?? []) : [];
 }
 

@@ -8,7 +8,7 @@ import { prefixNamespace } from "../model/namespaces.ts";
 import type { Panel } from "../ui/panel.ts";
 import type { State } from "../model/state.ts";
 import type { Selection } from "../topology/topology.ts";
-import { getCsrfHeader } from "../model/session.ts";
+import { addSessionKey } from "../model/session.ts";
 import { formatDuration } from "../model/format.ts";
 
 const DEFAULT_SCENARIO = "raft-leader-partition";
@@ -174,9 +174,9 @@ class Form {
     const preview = this.#previewBox.checked;
     setText(this.status, preview ? "Asking" : "Doing it");
     try {
-      const response = await fetch("v1/lab/deeds", {
+      const response = await fetch(addSessionKey("v1/lab/deeds"), {
         method: "POST",
-        headers: { "Content-Type": "application/json", ...getCsrfHeader() },
+        headers: { "Content-Type": "application/json" },
         body: JSON.stringify({ ...order, scenario: this.#scenario, seconds: this.#seconds, preview }),
       });
       if (!response.ok) throw new Error((await response.text()).trim() || `The lab answered ${response.status}`);

@@ -6,7 +6,7 @@ const logIn = async () => {
   const response = await fetch("login", { method: "POST", headers: { "X-Faultlab-Token": token } });
   if (!response.ok) return false;
   const { key, next } = await response.json();
-  if (key) localStorage.setItem("faultlab-csrf-key", key);
+  if (key) localStorage.setItem("faultlab-session", key);
   if (next) location.replace(next);
   return !next;
 };

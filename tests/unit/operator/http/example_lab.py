@@ -127,10 +127,10 @@ class ExampleLab:
         if request.method == "GET":
             return web.Response(text="" if request.cookies else "Open the link with the token")
         assert request.headers["X-Faultlab-Token"] == "secret"
-        return web.json_response({"key": "csrf", "next": ""}, headers={"Set-Cookie": "session=1"})
+        return web.json_response({"key": "key", "next": ""}, headers={"Set-Cookie": "session=1"})
 
     async def perform_action(self, request: web.Request) -> web.Response:
-        if request.headers.get("X-Faultlab-Token") != "csrf":
+        if request.query.get("session") != "key":
             return web.Response(status=403, text="no token")
         self.orders.append(await request.json())
         return web.json_response({"yaml": "kind: Example", "ids": ["one"]}, status=201)

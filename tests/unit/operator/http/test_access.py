@@ -38,7 +38,7 @@ async def ports(lab: Lab) -> AsyncIterator[Ports]:
 
 
 async def log_in(session: aiohttp.ClientSession) -> tuple[dict[str, str], str]:
-    """Returns the header with the session's cookie, and the CSRF key."""
+    """Returns the header with the session's cookie, and its key."""
     response = await session.post("/login", headers=WITH_TOKEN)
     assert_mentions(response.headers["Set-Cookie"], "HttpOnly", "SameSite=Lax")
     assert TOKEN not in response.headers["Set-Cookie"] + await response.text()
@@ -96,20 +96,24 @@ async def test_nothing_is_a_token_before_the_operator_has_one(lab: Lab) -> None:
         assert (await page.post("/login")).status == 403
 
 
-async def test_the_cookie_reads_on_both_ports_but_acts_only_with_the_csrf_key(ports: Ports) -> None:
+async def test_a_server_on_another_port_that_gets_the_cookie_can_neither_read_runs_nor_act(
+    ports: Ports,
+) -> None:
     page, loads = ports
     cookie, key = await log_in(page)
-    assert (await page.get(REPORT, headers=cookie)).status == 200
-    assert (await loads.get("/_runs/one/locust.html", headers=cookie)).status == 200
 
-    async def act(headers: dict[str, str]) -> int:
-        return (await page.post("/v1/lab/deeds", json={"deed": "heal"}, headers=headers)).status
+    async def act(headers: dict[str, str], session: str) -> int:
+        path = f"/v1/lab/deeds?session={session}"
+        return (await page.post(path, json={"deed": "heal"}, headers=headers)).status
 
-    assert await act(cookie | {TOKEN_HEADER: key}) == 201
-    assert await act(cookie | {TOKEN_HEADER: key, "Origin": "http://127.0.0.1:1"}) == 403
-    assert await act(cookie) == await act({TOKEN_HEADER: key}) == 403
-    for session in ports:
-        assert (await session.post("/login", headers=cookie | {TOKEN_HEADER: key})).status == 403
+    assert await act(cookie, key) == 201
+    assert await act(cookie | {"Origin": "http://127.0.0.1:1"}, key) == 403
+    assert await act(cookie, "") == await act({}, key) == 403
+    assert await (await page.get(f"{REPORT}?session={key}", headers=cookie)).text() == "private"
+    for headers, query in ((cookie, ""), (cookie | {"Accept": "text/html"}, ""), ({}, f"?session={key}")):
+        assert "private" not in await (await page.get(REPORT + query, headers=headers)).text()
+    for session in (page, loads):
+        assert (await session.post(f"/login?session={key}", headers=cookie)).status == 403
 
 
 async def test_a_login_visits_both_ports_if_their_hosts_differ(tmp_path) -> None:
@@ -199,4 +203,6 @@ async def test_opening_the_link_authorizes_a_browser_on_both_ports(ports: Ports,
     assert TOKEN not in kept
     for address in (f"{page}{REPORT}", f"{loads}/"):
         await chromium.open(address)
-        assert "private" in await chromium.run("document.body.innerText")
+        await until(
+            lambda: chromium.run("document.body?.innerText.includes('private')"), ignoring=RuntimeError
+        )

@@ -39,7 +39,7 @@ POD_ADDRESS = "127.77.4.1"
 @pytest_asyncio.fixture
 async def pages(lab: Lab, chromium: Browser) -> AsyncIterator[HttpServers]:
     made = await start(lab.services, lab.store, lambda: None)
-    await chromium.open(f"http://127.0.0.1:{made.locust_port}/?all#token={TOKEN}")
+    await chromium.open(f"http://127.0.0.1:{made.port}/#token={TOKEN}")
     assert await chromium.run("loggedIn")
     yield made
     await made.close()
@@ -67,7 +67,7 @@ def locust(tmp_path: Path) -> Iterator[None]:
 async def test_the_index_follows_what_happens_and_runs_no_strangers_markup(
     lab: Lab, pages: HttpServers, chromium: Browser
 ) -> None:
-    await chromium.open(f"http://127.0.0.1:{pages.port}/runs")
+    await chromium.open(f"http://127.0.0.1:{pages.port}/runs?session={await _get_key(chromium)}")
     assert "kubectl apply -f" in await chromium.run("document.body.innerText")
     lab.scenario("run", "one", "Fault", title='<img src=x onerror="document.title=1">')
     await chromium.until("document.querySelector('.phase')?.innerText === 'Fault'")
@@ -79,7 +79,7 @@ async def test_the_index_follows_what_happens_and_runs_no_strangers_markup(
 
 
 async def test_the_index_says_when_the_lab_is_away(pages: HttpServers, chromium: Browser) -> None:
-    await chromium.open(f"http://127.0.0.1:{pages.port}/runs")
+    await chromium.open(f"http://127.0.0.1:{pages.port}/runs?session={await _get_key(chromium)}")
     assert await chromium.run("document.getElementById('away').hidden")
     await pages.close()
     await chromium.until("!document.getElementById('away').hidden")
@@ -91,7 +91,9 @@ async def test_a_report_works_under_its_policy_and_reaches_nothing(
     path = lab.keep("run", "one")
     sample().write(path)
     await asyncio.to_thread(judge_directory, path)
-    await chromium.open(f"http://127.0.0.1:{pages.port}/v1/runs/one/artifacts/report.html")
+    await chromium.open(
+        f"http://127.0.0.1:{pages.port}/v1/runs/one/artifacts/report.html?session={await _get_key(chromium)}"
+    )
     # The page's own diagram, in the middle of the fault, and it plays.
     await chromium.until("document.querySelectorAll('.replay .member').length === 5")
     assert await chromium.run("document.querySelector('.member.leader .name').textContent") == "demo-2"
@@ -160,6 +162,10 @@ async def test_locusts_own_page_works_under_its_prefix(
     await chromium.until("!!document.querySelector('a[href$=\"first/locust.html\"]:not([hidden])')")
     put_load(lab, "next", POD_ADDRESS)
     await chromium.until("location.pathname === '/lab/next-load/'")
+
+
+async def _get_key(chromium: Browser) -> str:
+    return str(await chromium.run("localStorage['faultlab-session']"))
 
 
 async def _send_lab_events(url: str) -> None:

@@ -10,7 +10,6 @@ import pytest_asyncio
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from faultlab.contract.web_ui import TOKEN_HEADER
 from faultlab.course import catalogue, play
 from faultlab.course.experiments import run_experiment
 from faultlab_operator.http.web_ui.lessons import CourseHandlers, Played, Progress
@@ -36,7 +35,7 @@ class StagedRuns:
     judged: bool = False
 
     async def start(self, request: web.Request) -> web.Response:
-        if request.headers.get(TOKEN_HEADER) != "csrf":
+        if request.query.get("session") != "key":
             raise web.HTTPForbidden(text="no token\n")
         self.started.append(dict(pair.split("=") for pair in request.query.getall("set")))
         return web.json_response({"uid": str(len(self.started) - 1)}, status=201)
