@@ -12,6 +12,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
+from faultlab.contract.audits import DUPLICATES_AUDIT
 from faultlab.contract.labels import CHAOS
 from faultlab.text import join_names
 from faultlab_cli.alternatives.variants import RunRequest
@@ -328,6 +329,10 @@ class FindCommand:
                         "it did not finish in time even without a fault. "
                         "If the workers are only slow, lower load.users or raise auditTimeout with --set"
                     )
+                elif any(DUPLICATES_AUDIT in check.name for check in control.open_checks) and (
+                    generator.drop_duplicates()
+                ):
+                    results.dropped_checks["duplicates"] = "no list shows all objects that the load creates"
                 else:
                     return None
                 started = time.monotonic()  # Like the trial, choosing the load does not count.

@@ -135,7 +135,7 @@ class Search:
                     f"Watch it with {format_count(self._builder.users, 'user')}, as the workers fell behind"
                 )
                 trial = replace(trial, users=self._builder.users)
-            elif (control.rate_limited or control.has_unsettled_work) and (
+            elif (control.rate_limited or control.has_unsettled_work or control.open_checks) and (
                 subject := self._reduce_load(control)
             ):
                 self._subject = subject

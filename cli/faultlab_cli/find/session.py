@@ -7,10 +7,11 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple, Protocol
 
+from faultlab.contract.audits import LOSS_AUDIT
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
 from faultlab_cli.find.experiments import Experiment
-from faultlab_cli.find.observations import Errors, Health, Observation
+from faultlab_cli.find.observations import Errors, Health, Observation, Violation
 from faultlab_cli.find.results import Finding, Link, Results
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.find.timelines import START_S, get_length_s
@@ -183,6 +184,10 @@ class Session:
             self.last_target = "" if experiment.is_on_link else experiment.component
             self.is_fresh = False
         observation = self.discount(self._run(patient, label, purpose, self.get_time_left_s()))
+        if trial.puts_off_jobs and self._subject.has_generated_load:
+            # A generated audit cannot tell a lost object from one that has rightly expired in that hour.
+            kept = [found for found in observation.violations if LOSS_AUDIT not in found.name]
+            observation = _keep_violations(observation, kept)
         if is_lasting:
             self._restarts = self._runner.count_recent_restarts()
             self.health = _assess_health(patient, observation)
@@ -201,9 +206,7 @@ class Session:
                 self._results.dropped_checks[violation.check] = "what broke it also occurs without any fault"
             else:
                 caused.append(violation)
-        if observation.violations and not caused:
-            observation = replace(observation, verdict="Inconclusive" if observation.has_gaps else "Pass")
-        return replace(observation, violations=caused)
+        return _keep_violations(observation, caused)
 
     def find_new_errors(self, errors: Errors) -> set[str]:
         """Returns the problems that the fresh subject does not have, or has more rarely."""
@@ -298,6 +301,13 @@ class Session:
         """Brings the elapsed time up to date, and writes the results."""
         self._results.elapsed_s = self.get_elapsed_s()
         self._recorder.save(reproducer)
+
+
+def _keep_violations(observation: Observation, kept: list[Violation]) -> Observation:
+    """Returns the observation with only these of its violations, and with the verdict that then remains."""
+    if observation.violations and not kept:
+        observation = replace(observation, verdict="Inconclusive" if observation.has_gaps else "Pass")
+    return replace(observation, violations=kept)
 
 
 def _assess_health(trial: Trial, observation: Observation) -> Health:

@@ -249,6 +249,10 @@ class LoadGenerator:
         """Removes the audit of accepted work from the saved Locust file, and returns whether it had one."""
         return self._replace_calls([call._replace(states=()) for call in self._saved[0]])
 
+    def drop_duplicates(self) -> bool:
+        """Removes the audit of duplicates from the saved Locust file, and returns whether it had one."""
+        return self._replace_calls([call._replace(listed_by="") for call in self._saved[0]])
+
     def _replace_calls(self, calls: Sequence[Call]) -> bool:
         """Rewrites the saved Locust file with these calls, and returns whether they differ from its own."""
         earlier, login, file = self._saved

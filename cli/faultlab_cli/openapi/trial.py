@@ -5,7 +5,6 @@ The result has no id or account of the trial. It only says which response suppli
 
 import contextlib
 import math
-import re
 import shlex
 import time
 from collections.abc import Collection, Iterator, Mapping
@@ -351,7 +350,6 @@ class Trial:
         self._send(call, newcomer)
         fields = objects[call.name] = newcomer.objects[call.name]
         is_queued = status == 202
-        expires = any(re.search(r"(?i)expir|(\b|_)ttl", field) for field in fields)
         is_new = status == 201 or any(fields[UNIQUE] == fields[name] for name in fields.keys() - {UNIQUE})
         for item, ids in self._list_guesses(operation):
             if ids[-1].field not in changed or (call.audit and item in self._own):
@@ -362,7 +360,7 @@ class Trial:
                 text = self._read(item, ids, WORKER_WAIT_S)
                 is_queued |= text is not None
             is_shown = text is not None and fields[UNIQUE] in text
-            if text is not None and (is_shown or is_declared) and not (call.audit or expires):
+            if text is not None and (is_shown or is_declared) and not call.audit:
                 call = call._replace(
                     audit=Call(self._reads[item].name, ids), shows=UNIQUE if is_shown else BY_ID
                 )

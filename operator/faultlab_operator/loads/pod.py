@@ -228,7 +228,7 @@ def build_load_config(
         locustfile=None if spec.client else code,
         client=convert_client(load, code) or msgspec.UNSET,
         transactions=spec.transactions.to_settings() if spec.transactions else None,
-        connection_probe=False if spec.connection_probe is False else msgspec.UNSET,
+        connection_probe=msgspec.UNSET if spec.probes_connections(speaks) else False,
         reconnect_every_ms=msgspec.UNSET if spec.reconnect_every is None else round(spec.reconnect_every.ms),
         timeouts=_read_timeouts(load),
         follows_members=True if FOLLOW_MEMBERS in load.metadata.annotations else msgspec.UNSET,

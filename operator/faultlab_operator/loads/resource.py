@@ -372,8 +372,8 @@ class LoadTestSpec(Model):
     connection_probe: bool | None = Field(
         default=None,
         description="For a service, in a Scenario: five times a second, open a connection to the Service and "
-        "close it, to see whether a new user could get in. On unless it is false. Turn it off for a server "
-        "that bans hosts for that, as MySQL does.",
+        "close it, to see whether a new user could get in. By default it is on only for HTTP, because "
+        "other servers may ban a host for that, as MySQL does.",
     )
     retries: bool = Field(
         default=True,
@@ -452,6 +452,10 @@ class LoadTestSpec(Model):
     def own_field(self) -> str:
         """The name of the spec field that holds `own_code`: `client` if that is set, else `locustfile`."""
         return "locustfile" if self.client is None else "client"
+
+    def probes_connections(self, speaks: str) -> bool:
+        """Returns whether the load of a Scenario probes a system that speaks this protocol."""
+        return speaks != "tcp" if self.connection_probe is None else self.connection_probe
 
     @property
     def weights(self) -> dict[str, int]:

@@ -19,6 +19,8 @@ GRACE_S: Final = 10.0
 """The listeners are cut off this much later, so that one which waits for all of its time can still assert."""
 SETTLING_AUDIT: Final = "accepted_work_finishes"
 """The name of the audit which checks that accepted work finishes, as opposed to that data is kept."""
+LOSS_AUDIT: Final = "acknowledged_creates_are_readable"
+DUPLICATES_AUDIT: Final = "no_create_is_stored_twice"
 
 
 class UndecidedError(Exception):

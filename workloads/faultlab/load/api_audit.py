@@ -170,6 +170,8 @@ class CreateAudit:
         self.acknowledged: list[Create] = []
         self.listed: dict[str, set[str]] = {}
         """The unique texts of the acknowledged creates, by the path whose response lists them."""
+        self.listings: dict[str, Counter[str]] = {}
+        """By such a path, the most items with each text that one of its responses has had."""
         self.wait_s = 0.0
         """The longest time for which `find_lost` waits."""
         self._is_draining = False
@@ -234,17 +236,24 @@ class CreateAudit:
         return [create for create in jobs if create.acknowledged_s > jobs[-1].acknowledged_s - RECENT_S]
 
     def find_duplicates(self, host: str) -> list[str]:
-        """Names the creates that were sent once, and are listed more often. Raises if a read fails."""
+        """Names the creates that were sent once, and were listed more often, now or during the load.
+
+        Without any, it raises UndecidedError if a list has never shown a create, as on a later page.
+        """
         import requests
 
         duplicates = []
+        unseen = []
         session = requests.Session()
         for path, texts in list(self.listed.items()):
             response = session.get(host + path, headers=self.headers, timeout=5, allow_redirects=False)
             if response.status_code != 200:
                 raise UndecidedError(f"GET {path} answered {response.status_code}")
-            counts = count_listings(response.json())
+            counts = count_listings(response.json()) | self.listings.get(path, Counter())
             duplicates += [f"{text} in {path}" for text in texts if counts[text] > 1]
+            unseen += [path for text in texts if not counts[text]]
+        if unseen and not duplicates:
+            raise UndecidedError(f"GET {unseen[0]} never listed {unseen.count(unseen[0])} of the new objects")
         return duplicates
 
     def _poll(self, host: str, creates: list[Create]) -> None:

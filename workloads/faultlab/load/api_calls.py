@@ -11,12 +11,13 @@ import random
 import re
 import string
 import threading
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 from uuid import uuid4
 
-from faultlab.load.api_audit import Create, CreateAudit, read_fields
+from faultlab.load.api_audit import Create, CreateAudit, count_listings, read_fields
 
 USER_NAME = re.compile("user_?name|login", re.I)
 
@@ -104,6 +105,7 @@ class Client:
         self.objects: dict[str, dict[str, Any]] = {}
         self.acknowledged: list[Create] = []
         self.listed: dict[str, set[str]] = {}
+        self.listings: dict[str, Counter[str]] = {}
         self.name = f"fl{uuid4().hex[:10]}"
         self.password = f"Aa1!{uuid4().hex[:16]}"
         self.account = self.name
@@ -149,6 +151,11 @@ class Client:
         if 200 <= response.status_code < 300:
             fields = read_fields(response) | {f"path:{index}": value for index, value in enumerate(ids)}
             self.objects[call.name] = fields | {"{unique}": unique}
+            # A list that has only the newest objects shows each of them for a moment.
+            if method == "GET" and (path := build_path(call, ids)) in self.listed:
+                with contextlib.suppress(ValueError, RecursionError):
+                    counts = self.listings.setdefault(path, Counter())
+                    counts |= count_listings(response.json())
             if call.listed_by:
                 self.listed.setdefault(build_path(Call(call.listed_by), ids), set()).add(unique)
             if call.audit:
@@ -227,6 +234,7 @@ class Api(CreateAudit):
         client = Client(request, self.calls, self.headers)
         client.acknowledged = self.acknowledged
         client.listed = self.listed
+        client.listings = self.listings
         client.account = (self._account or client).account
         return client
 

@@ -862,8 +862,9 @@ spec:
                   connectionProbe:
                     type: boolean
                     description: 'For a service, in a Scenario: five times a second, open a connection
-                      to the Service and close it, to see whether a new user could get in. On unless it
-                      is false. Turn it off for a server that bans hosts for that, as MySQL does.'
+                      to the Service and close it, to see whether a new user could get in. By default
+                      it is on only for HTTP, because other servers may ban a host for that, as MySQL
+                      does.'
                   retries:
                     default: true
                     description: Send a write whose outcome is unknown again, at other members too, for

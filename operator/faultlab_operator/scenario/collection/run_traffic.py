@@ -143,7 +143,11 @@ class RunTraffic:
     def _probes_per_s(self) -> float:
         """The rate of the load's connection probe, or 0 without one."""
         load = self._scenario.spec.load
-        return PROBES_PER_S if load is not None and load.connection_probe is not False else 0
+        for key, manifest in self._systems.items():
+            if load is not None and (key.kind, key.name) == (load.system.kind, load.system.name):
+                speaks = (manifest.get("spec") or {}).get("speaks", "")
+                return PROBES_PER_S if load.probes_connections(speaks) else 0
+        return 0
 
     def _analyze(self, faults: Sequence[FaultRecord] = ()) -> TrafficAnalysis:
         """Returns an analysis of the traces so far, which allows for the traffic of the connection probe."""

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from faultlab.contract.audits import LOSS_AUDIT
 from faultlab.contract.run import CheckRecord
 from faultlab_cli.find.examiner import MIN_REDELIVERY_S
 from faultlab_cli.find.observations import Traffic, Violation
@@ -140,6 +141,18 @@ def test_jobs_that_a_clock_jump_has_put_off_are_not_suspected_of_being_lost(tmp_
     assert any(has_fault(scenario["spec"], fault) for scenario in lab.scenarios)
     assert any(result.suspicion for result in results.experiments) == is_suspected
     assert any(result.open_checks for result in results.experiments) != is_suspected
+
+
+@pytest.mark.parametrize(
+    ("fault", "is_generated", "is_found"),
+    [('"1h"', True, False), ('"1h"', False, True), ('"jump": "3s"', True, True)],
+)
+def test_objects_of_a_generated_load_may_expire_in_a_clock_jump(tmp_path, fault, is_generated, is_found):
+    lost = replace(fail(), violations=[Violation("audit", None, "gone", True, f"audit {LOSS_AUDIT}")])
+    lab = Lab(tmp_path, lambda spec: lost if has_fault(spec, fault) else WORKING)
+    results = lab.search(replace(make_shop(is_created_per_run=True), has_generated_load=is_generated), 1500)
+    assert any(has_fault(scenario["spec"], fault) for scenario in lab.scenarios)
+    assert bool(results.findings) == is_found
 
 
 def test_a_generated_load_counts_a_job_as_lost_after_the_shortest_wait_of_a_search():

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from faultlab.contract.audits import SETTLING_AUDIT
+from faultlab.contract.audits import LOSS_AUDIT, SETTLING_AUDIT
 from faultlab.load.api_calls import Call, Id
 from faultlab_cli.openapi.locustfile import render_locustfile
 
@@ -61,6 +61,6 @@ def test_unfinished_work_is_not_reported_as_lost(tmp_path, unused_tcp_port, keys
             wait_for_status(base, lambda status: status["ok"] >= 40)
             report = _report(base)
     assert [audit.outcome for audit in report.audits] == ["passed", outcome]
-    assert report.audits[1].name == SETTLING_AUDIT
+    assert [audit.name for audit in report.audits] == [LOSS_AUDIT, SETTLING_AUDIT]
     assert_mentions(report.audits[1].message, "unfinished", "1 s", "auditTimeout")
     assert not report.exceptions

@@ -343,6 +343,34 @@ def test_a_create_that_is_stored_twice_is_found_in_the_list_of_its_parent(copies
                 audit.find_duplicates(str(http.base_url))
 
 
+@pytest.mark.parametrize(
+    ("page", "copies", "duplicates"), [(slice(-2, None), 1, 0), (slice(-2, None), 2, 4), (slice(2), 1, None)]
+)
+def test_a_list_of_one_page_decides_only_if_it_has_shown_every_create(page, copies, duplicates):
+    api = Notes()
+    calls = {call.name: call for call in run_trial(api).calls}
+    audit = Api(list(calls.values()), {})
+    with serve(api) as http:
+        client = Client(Service(http, {}).request, audit.calls, {})
+        client.listed = audit.listed
+        client.listings = audit.listings
+        for _ in range(4):
+            client.send(calls["POST /notes"])
+            api.answers["GET /notes"] = 200, list(api.notes.values())[page][-1:] * copies
+            client.send(calls["GET /notes"])
+        if duplicates is None:
+            with pytest.raises(UndecidedError, match="never listed 4"):
+                audit.find_duplicates(str(http.base_url))
+        else:
+            assert len(audit.find_duplicates(str(http.base_url))) == duplicates
+
+
+def test_an_object_is_audited_whatever_its_fields_are_called():
+    api = Notes()
+    api.create = lambda body: Notes.create(api, body | {"expires_at": "2100-01-01"})
+    assert [call.name for call in run_trial(api).calls if call.audit] == ["POST /notes"]
+
+
 def test_what_the_trial_does_to_an_object_is_no_job():
     api = Threads()
     api.create = lambda body: Notes.create(api, body | {"comments": [], "tag": None})

@@ -8,7 +8,9 @@ from unittest.mock import Mock
 import pytest
 from typer.testing import CliRunner
 
+from faultlab.contract.audits import DUPLICATES_AUDIT
 from faultlab.contract.labels import CHAOS
+from faultlab.contract.run import CheckRecord
 from faultlab_cli.cluster import contexts
 from faultlab_cli.errors import CliError
 from faultlab_cli.find import command
@@ -153,6 +155,17 @@ def test_ctrl_c_during_the_cleanup_still_cleans_up_and_prints_the_summary(lab):
     close.side_effect = [KeyboardInterrupt, None]
     assert "Report of the search" in find()
     assert close.call_count == 2
+
+
+def test_an_audit_of_duplicates_that_decides_nothing_without_a_fault_is_a_dropped_check(lab):
+    def search():
+        assert DUPLICATES_AUDIT in lab.file.read_text()
+        check = CheckRecord(f"audit {DUPLICATES_AUDIT}", "unknown", 0, 0, check="audit")
+        assert lab.search.call_args.kwargs["reduce_load"](replace(PASS, open_checks=[check]))
+
+    lab.search.return_value.run.side_effect = search
+    assert_mentions(find("--allow-writes"), "duplicates", "no list shows all objects")
+    assert DUPLICATES_AUDIT not in lab.file.read_text()
 
 
 def test_work_that_does_not_finish_without_a_fault_is_no_longer_audited(lab):

@@ -1,4 +1,4 @@
-"""A load without a mix overwrites nothing where it can, and a mix that is written or stored stays."""
+"""The defaults of a load that depend on what its system speaks."""
 
 from typing import Any
 
@@ -33,3 +33,13 @@ def test_the_default_is_to_append(speaks: str, fields: dict[str, Any], mix: Mix)
     config = build_load_config(load, (PeerAddress("store", "store", 1),), 1, speaks=speaks)
     assert config.mix == mix
     assert find_config_problem(config) is None
+
+
+@pytest.mark.parametrize(
+    ("speaks", "setting", "is_on"),
+    [("http", None, True), ("http", False, False), ("tcp", None, False), ("tcp", True, True)],
+)
+def test_only_http_is_probed_by_default(speaks: str, setting: bool | None, is_on: bool) -> None:
+    spec = {"system": {"kind": "ExistingSystem", "name": "store"}, "connectionProbe": setting}
+    load = LoadTest.parse({"metadata": {"name": "load", "namespace": "kv", "uid": "1"}, "spec": spec})
+    assert (build_load_config(load, (), 1, speaks=speaks).connection_probe is not False) == is_on
