@@ -74,7 +74,7 @@ class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
     version_command: tuple[str, ...] = ()
     version_pattern: str = _ANY_VERSION
     two_part_versions_since: int | None = None
-    """From this major version on, the second number counts the patch releases, and not the third."""
+    """The first major version whose patch releases change the second number, in place of the third."""
     data_version: DataVersion | None = None
 
     scripts: str = ""

@@ -5,6 +5,9 @@ from typing import Any
 
 import pytest
 
+from faultlab_embedded.images.versions import get_tag
+from faultlab_kube.labels import REPLACEABLE_TAG
+
 from tests.support.polling import wait_until
 from tests.support.programs import ETCD, REDIS, executable
 
@@ -64,7 +67,8 @@ def test_etcd_runs_by_its_path_in_the_real_image(api: Any) -> None:
     urls = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://127.0.0.1:2379"]
     command = ["/usr/local/bin/etcd", "--data-dir=/tmp/etcd", *urls]
     probe = {"httpGet": {"port": 2379, "path": "/health"}}
-    serve(api, "etcd", {"image": ETCD, "command": command, "readinessProbe": probe})
+    labels = {REPLACEABLE_TAG: get_tag(ETCD)}
+    serve(api, "etcd", {"image": ETCD, "command": command, "readinessProbe": probe}, labels=labels)
     api.delete("pods", "etcd", 0)
 
 
