@@ -320,10 +320,8 @@ class FindCommand:
                 if not (generator and subject.has_generated_load):
                     return None
                 if dropped := generator.drop(control.rate_limited):
-                    results.add_note(
-                        f"Because of a rate limit (429), the load no longer sends {join_names(dropped)}."
-                    )
-                    self._print(results.notes[-1])
+                    for operation in dropped:
+                        results.dropped_checks[operation] = "it got 429, and the load no longer sends it"
                 elif control.has_unsettled_work and generator.drop_settling():
                     results.dropped_checks["accepted work"] = (
                         "it did not finish in time even without a fault. "

@@ -44,7 +44,6 @@ _LASTING_DOUBTS: Final = frozenset(
         "idleLinks",
         "onlyAtStart",
         "sideWithoutLoad",
-        "writesNotFollowed",
     }
 )
 """The doubts that say that a fault does not suit the system or its load. Another attempt would not help."""
@@ -343,7 +342,8 @@ class Examiner:
             result.suspicion = None
             self._learn(run)
             return
-        result.suitable = observation.shows_damage or _LASTING_DOUBTS.isdisjoint(observation.doubts)
+        is_unsuitable = not _LASTING_DOUBTS.isdisjoint(observation.doubts)
+        result.suitable = observation.shows_damage or not is_unsuitable
         # Without its fault, a run's further reasons only say that nothing could be measured.
         result.reason = "; ".join(observation.reasons[: 1 if "notInjected" in observation.doubts else None])
         if result.suitable and observation.undecided_checks:

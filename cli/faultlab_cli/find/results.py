@@ -1,6 +1,5 @@
 """`find.json`: what a search found, and what became of each experiment."""
 
-from collections.abc import Sequence
 from typing import Final, Literal
 
 import msgspec
@@ -16,16 +15,7 @@ WRITTEN: Final = Shape("timeline")
 Outcome = Literal["survived", "failed", "inconclusive", "notTried"]
 State = Literal["unfinished", "stopped", "finished"]
 """A search is `unfinished` while it runs, and remains so if it is killed."""
-Doubt = Literal[
-    "unfinished",
-    "stopped",
-    "suspicion",
-    "nothingTested",
-    "mostlyInconclusive",
-    "untestedLink",
-    "incomplete",
-    "droppedCheck",
-]
+Doubt = Literal["unfinished", "stopped", "suspicion", "nothingTested", "incomplete", "droppedCheck"]
 
 
 class ExperimentResult(msgspec.Struct, rename="camel"):
@@ -70,7 +60,8 @@ class ExperimentResult(msgspec.Struct, rename="camel"):
     @property
     def is_decided(self) -> bool:
         """Whether another run would add nothing to the search's coverage."""
-        return not self.suitable or (self.outcome in ("survived", "failed") and self.suspicion is None)
+        is_open = bool(self.suspicion or self.open_checks)
+        return not self.suitable or (self.outcome in ("survived", "failed") and not is_open)
 
 
 class Link(msgspec.Struct, frozen=True):
@@ -138,7 +129,7 @@ class Results(msgspec.Struct, rename="camel"):
     """Why the search ended early; empty if it did not."""
     state: State = "unfinished"
     requires_complete: bool = False
-    """Whether an undecided single fault or a dropped check is a doubt."""
+    """Whether an undecided single fault, an idle workload or a dropped check is a doubt."""
     workloads: list[str] = []
     """The workload under load comes first."""
     idle_workloads: list[str] = []
@@ -171,15 +162,6 @@ class Results(msgspec.Struct, rename="camel"):
         """Whether every permitted single fault was decided."""
         return all(result.is_decided for result in self.singles)
 
-    def measure_inconclusive_links(self) -> dict[str, float]:
-        """Returns the share of the faults that stayed Inconclusive, for each link where that is most."""
-        shares = {}
-        for link in self.links:
-            share = _measure_inconclusive([result for result in self.singles if result.target == link.name])
-            if share > 0.5:
-                shares[link.name] = share
-        return shares
-
     @property
     def doubt(self) -> Doubt | None:
         """Why the lack of a finding would prove too little; None if it would not."""
@@ -189,12 +171,7 @@ class Results(msgspec.Struct, rename="camel"):
             return "suspicion"
         if not any(result.outcome == "survived" for result in self.experiments):
             return "nothingTested"
-        # Many pairs of a few survivors must not make up for the single faults.
-        if max(map(_measure_inconclusive, (self.singles, self.experiments))) > 0.5:
-            return "mostlyInconclusive"
-        if 1 in self.measure_inconclusive_links().values():
-            return "untestedLink"
-        if self.requires_complete and not self.is_complete:
+        if self.requires_complete and (self.idle_workloads or not self.is_complete):
             return "incomplete"
         return "droppedCheck" if self.requires_complete and self.dropped_checks else None
 
@@ -204,9 +181,3 @@ class Results(msgspec.Struct, rename="camel"):
         if self.findings:
             return 1
         return 0 if self.doubt is None else 2
-
-
-def _measure_inconclusive(results: Sequence[ExperimentResult]) -> float:
-    """Returns the share of the suitable faults that stayed Inconclusive, among those that were tried."""
-    outcomes = [result.outcome for result in results if result.suitable and result.outcome != "notTried"]
-    return outcomes.count("inconclusive") / max(1, len(outcomes))

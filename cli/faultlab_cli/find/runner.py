@@ -65,21 +65,13 @@ class ClusterRunner:
         """The restarts that no longer cause a back-off, by the pod's UID and the container's name."""
 
     def claim(self, search: str) -> None:
-        """Reserves the subject for the search of this name. Raises CliError if another search has it."""
+        """Reserves the subject for the search of this name. Raises CliError if it cannot."""
         subject = self._subject
         self._show_progress("Make sure that no other search tests these pods")
         prepare(self._kube, self._operator, subject.namespace, self._show_progress)
         targets = [member.name for member in subject.members] or [subject.load["system"]["name"]]
         self._lease = SearchLease(self._kube, subject.namespace, search, targets)
-        try:
-            self._lease.acquire(self._remove_leftover)
-        except ApiError as error:
-            if error.http_status != 403:
-                raise
-            self._lease = None
-            self._console.print(
-                "You may not use Leases here, so another search on these pods would go unnoticed."
-            )
+        self._lease.acquire(self._remove_leftover)
 
     def _remove_leftover(self, search: str) -> None:
         """Deletes the Scenario of a search that was killed, which heals its faults."""

@@ -5,7 +5,6 @@ left of a budget goes to the survived faults at full length, and to pairs.
 """
 
 import contextlib
-import math
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -176,18 +175,6 @@ class Search:
         results.experiments = [*self._outcomes.values(), *earlier.values()]
         left = [experiment for experiment, result in self._outcomes.items() if not result.is_decided]
         self._session.show(describe_size(subject, left, control))
-        if left:
-            self._check_budget(left[0])
-
-    def _check_budget(self, experiment: Experiment) -> None:
-        """Adds a note if the budget could not screen, compare and confirm a failure of the experiment."""
-        session = self._session
-        run_s = session.estimate_s(self._builder.build(experiment, 0)) + session.repair_s
-        needed_s = session.get_elapsed_s() + 3 * run_s
-        if needed_s > session.budget_s:
-            self._results.add_note(
-                f"To find and confirm one failure here can take --budget {math.ceil(needed_s / 60)}m."
-            )
 
     def _try_faults(self) -> None:
         """Tries the faults while there is time, and leaves a user's own system healthy."""
@@ -218,8 +205,8 @@ class Search:
             self._examiner.examine_in_full(only_suspects=True)
             if result.outcome == "notTried":
                 self._examiner.examine(experiment)
-                is_open = result.run and not (result.is_decided or result.suspicion)
                 # A fast failure may be all that a link gets, and its later faults build on it.
+                is_open = result.outcome == "inconclusive" and not (result.is_decided or result.suspicion)
                 if is_open and experiment.shape.symptom == "errors":
                     self._examiner.examine(experiment)
             if experiment.shape is WRITTEN:

@@ -17,8 +17,6 @@ DOUBTS: Final[Mapping[Doubt, str]] = {
     "stopped": "the search stopped early",
     "suspicion": "a suspected failure was left undecided",
     "nothingTested": "no fault was validly tested",
-    "mostlyInconclusive": "most faults were Inconclusive",
-    "untestedLink": "a link that carries work got no valid test",
     "incomplete": "the search is incomplete",
     "droppedCheck": "a check was dropped",
 }
@@ -94,8 +92,6 @@ def describe_totals(results: Results) -> str:
 
 def describe_caveats(results: Results) -> Iterator[str]:
     """Yields a sentence for each part of a system about which the search says little or nothing."""
-    if links := list(results.measure_inconclusive_links()):
-        yield f"Most faults on {join_names(links, limit=5)} stayed Inconclusive."
     if results.idle_workloads:
         yield f"No work and no fault reached {join_names(results.idle_workloads, limit=5)}."
     if results.dropped_checks:

@@ -7,6 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from faultlab.contract.run import CheckRecord
 from faultlab_cli.find.observations import Growth, Traffic, Violation
 from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.repairs import MAX_HEALTH_CHECKS
@@ -84,19 +85,6 @@ def test_a_system_that_is_seen_down_twice_is_restarted_and_its_fault_is_suspect(
 
 
 @pytest.mark.parametrize(
-    ("other_runs", "doubt"),
-    [(INCONCLUSIVE, "mostlyInconclusive"), (replace(INCONCLUSIVE, doubts=["idleTarget"]), None)],
-    ids=["suitable", "unsuitable"],
-)
-def test_a_few_survivors_and_their_pairs_do_not_make_up_for_inconclusive_faults(tmp_path, other_runs, doubt):
-    lab = Lab(tmp_path, lambda _: PASS if len(lab.labels) <= 6 or lab.labels[-1] == "pair" else other_runs)
-    results = lab.search(make_store(), 1500)
-    assert lab.labels.count("pair") > 8
-    assert (results.doubt, results.exit_code) == (doubt, 2 if doubt else 0)
-    assert bool(summarize(lab)[1]) == bool(doubt)
-
-
-@pytest.mark.parametrize(
     ("suspect", "fact"),
     [
         (fail("recovered"), "recovered broke"),
@@ -118,27 +106,36 @@ def test_a_later_pass_clears_a_suspicion(tmp_path):
     assert lab.search(make_store(), 500).exit_code == 0
 
 
+ALL_BUSY = replace(PASS, called_by_unknown=["bank"])
+STARVED = CheckRecord("amplification", "unknown", 0, 0, check="amplification")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("budget_s", "behave", "doubt"),
+    ("budget_s", "control", "paused", "doubt"),
     [
-        (None, lambda _: PASS, None),
-        (50, lambda _: PASS, "incomplete"),
-        (None, lambda spec: INCONCLUSIVE if has_fault(spec, "pause", "web") else PASS, "incomplete"),
-        (None, lambda _: replace(PASS, withheld_logs="noConsent"), "droppedCheck"),
+        (None, ALL_BUSY, PASS, None),
+        (None, ALL_BUSY, replace(INCONCLUSIVE, doubts=["idleTarget"]), None),
+        (50, ALL_BUSY, PASS, "incomplete"),
+        (None, ALL_BUSY, INCONCLUSIVE, "incomplete"),
+        (None, ALL_BUSY, replace(INCONCLUSIVE, doubts=["writesNotFollowed"]), "incomplete"),
+        (None, ALL_BUSY, replace(INCONCLUSIVE, open_checks=[STARVED]), "incomplete"),
+        (None, PASS, PASS, "incomplete"),
+        (None, replace(ALL_BUSY, withheld_logs="noConsent"), PASS, "droppedCheck"),
     ],
-    ids=["complete", "untried", "inconclusive", "dropped"],
 )
-def test_a_gap_gives_2_in_every_output_unless_it_is_accepted(tmp_path, budget_s, behave, doubt):
+def test_a_gap_gives_2_in_every_output_unless_it_is_accepted(tmp_path, budget_s, control, paused, doubt):
     """The faults that need permission are never tried here, and do not count."""
-    lab = Lab(tmp_path, behave)
+    lab = Lab(tmp_path, lambda spec: paused if has_fault(spec, "pause", "web") else control)
     results = lab.search(make_shop(may_replace=False), budget_s)
     assert not all(result.permitted for result in results.experiments)
     assert results.exit_code == 0
     results.requires_complete = True
     assert (results.doubt, results.exit_code) == (doubt, 2 if doubt else 0)
     summary, red_cases = summarize(lab)
-    assert summary.splitlines()[-1].startswith("Covered ") == (doubt == "incomplete")
+    last_line = summary.splitlines()[-1]
+    assert last_line.startswith("Covered ") == (doubt == "incomplete" and control is ALL_BUSY)
+    assert ("no fault reached bank" in last_line) == (control is PASS)
     assert ("Found nothing" in summary, "--no-require-complete" in summary) == (not doubt, bool(doubt))
     assert bool(red_cases) == bool(doubt)
     assert f"<title>{'Inconclusive' if doubt else 'Pass'}:" in render_report(results)

@@ -98,22 +98,6 @@ def test_a_starved_repeat_says_nothing_about_the_check_that_the_reproducer_exist
     assert (finding.failed, finding.runs, "confirm-1" in lab.labels) == (2, 2, True)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("reset", "exit_code"), [(PASS, 0), (INCONCLUSIVE, 2)])
-def test_the_last_line_names_an_inconclusive_link_and_an_idle_service(tmp_path, reset, exit_code):
-    def behave(spec):
-        if not has_fault(spec, "cache") or not has_fault(spec, "web"):
-            return PASS
-        return reset if has_fault(spec, "reset") else INCONCLUSIVE
-
-    lab = Lab(tmp_path, behave)
-    assert lab.search(make_shop(), 500).exit_code == exit_code
-    lab.console.width = 400
-    lab.output.print_summary([])
-    last_line = lab.console.export_text().splitlines()[-1]
-    assert_mentions(last_line, "Most faults on web → cache stayed Inconclusive", "no fault reached bank")
-
-
 def test_the_last_line_counts_the_suspects_beside_a_finding(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("audit") if kills_database(spec) else PASS)
     results = lab.search(make_shop(), 500)

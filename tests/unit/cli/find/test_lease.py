@@ -112,6 +112,7 @@ def test_a_silent_search_loses_its_scenario_and_may_not_go_on(namespace, tmp_pat
     assert not namespace.objects
 
 
-def test_a_user_who_may_not_use_leases_is_warned_and_can_search(namespace, tmp_path):
-    namespace.answers[LEASES] = refusal(403, "Forbidden", "no")
-    assert_mentions(claim_shop(namespace, tmp_path, "first")[1].export_text(), "Leases", "unnoticed")
+def test_a_user_who_may_not_use_leases_cannot_search(namespace, tmp_path):
+    namespace.answers[LEASES] = refusal(403, "Forbidden", "cannot list leases")
+    with pytest.raises(CliError, match="leases"):
+        claim_shop(namespace, tmp_path, "first")

@@ -303,12 +303,6 @@ def test_only_the_users_own_audit_is_a_finding_without_faults(tmp_path, is_gener
     assert (len(results.findings), results.exit_code) == (findings, 2 - findings)
 
 
-@pytest.mark.parametrize(("budget_s", "is_noted"), [(40, True), (600, False)])
-def test_a_budget_that_is_too_small_for_one_finding_says_what_it_takes(tmp_path, budget_s, is_noted):
-    notes = Lab(tmp_path).search(make_shop(), budget_s).notes
-    assert any("--budget" in note for note in notes) == is_noted
-
-
 def test_a_growth_is_decided_at_once_so_that_it_is_no_suspicion_at_the_end(tmp_path):
     grown = replace(PASS, growths=[Growth("web", Resource.THREADS, 40)])
     lab = Lab(tmp_path, lambda spec: grown if resets_database(spec) and is_short(spec) else PASS)

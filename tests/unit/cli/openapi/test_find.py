@@ -191,7 +191,7 @@ def test_a_rate_limited_call_leaves_the_file_with_those_that_need_its_ids(lab):
         assert reduce_load(replace(PASS, rate_limited={"GET /notes"})) is None
 
     lab.search.return_value.run.side_effect = search
-    assert_mentions(find("--allow-writes"), "429", "no longer sends POST /notes")
+    assert_mentions(find("--allow-writes"), "Dropped the check of POST /notes", "429")
     assert lab.file.read_text().count("Call('") == 1
 
 
