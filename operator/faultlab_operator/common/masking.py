@@ -4,8 +4,10 @@ Only the fields that hold users' text are searched. Names, kinds, labels and the
 masked spec is judged like the original.
 """
 
+import copy
 import json
 import re
+import zlib
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, Final
@@ -46,6 +48,7 @@ _LIKE_A_TOKEN: Final = re.compile(r"(?=.*\d)(?=.*[A-Za-z])\S{12,}")
 _USER_CODE_FIELDS: Final = ("locustfile", "client")
 """A client has the same fields for its files and variables as a Locust file."""
 _FILE_FIELDS: Final = ("data", "files")
+_OMITTED_FILE: Final = re.compile(rf"{PLACEHOLDER} \d+ bytes, CRC \d+".encode())
 _PUBLIC_FIELDS: Final = frozenset({"name", "kind", "image", "speaks"})
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -81,6 +84,23 @@ class ManifestSecrets:
 def mask_manifest(document: Any, declared: Collection[str] | None = None) -> Any:
     """Returns a copy of the manifest, or of a fragment of one, without its secrets."""
     return ManifestSecrets(document, declared).mask(document)
+
+
+def omit_data_files(spec: Any) -> Any:
+    """Returns a copy of a masked spec with only the size and checksum of each of its load's data files.
+
+    No pattern can tell which of a table's values are passwords. Code and Locust's settings stay.
+    """
+    spec = copy.deepcopy(spec)
+    for locustfile in _find_locustfiles(spec):
+        for path, content in _unpack_files(locustfile).items():
+            if not (path.endswith((".py", *CONFIG_FILES)) or _OMITTED_FILE.fullmatch(content)):
+                summary = f"{PLACEHOLDER} {len(content)} bytes, CRC {zlib.crc32(content)}"
+                if path in (locustfile.get("files") or ()):
+                    locustfile["files"][path] = summary
+                else:
+                    locustfile["packedFiles"][path] = pack(summary.encode())
+    return spec
 
 
 def describe_placeholder_problem(spec: Any, *, from_secrets: Collection[str] | None = None) -> str:

@@ -12,7 +12,7 @@ from pydantic import ValidationError
 from faultlab.contract.run import VerdictDocument
 from faultlab.contract.summary import Summary
 from faultlab_operator.common.formatting import format_quantity
-from faultlab_operator.common.masking import mask_manifest
+from faultlab_operator.common.masking import mask_manifest, omit_data_files
 from faultlab_operator.common.presentation import Harm, classify_harm, get_check_state
 from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.scenario.resource import Scenario
@@ -140,7 +140,8 @@ def find_differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], li
 
 def _flatten_settings(spec: Any) -> Iterator[tuple[str, Any]]:
     """Yields the path and value of each setting to compare, with defaults filled in and secrets masked."""
-    spec = _fill_defaults(mask_manifest(spec, declared=()))  # An earlier release stored the secrets.
+    # An earlier release stored the secrets and the data files.
+    spec = _fill_defaults(omit_data_files(mask_manifest(spec, declared=())))
     if isinstance(spec, Mapping):
         spec = {field: value for field, value in spec.items() if field not in DESCRIPTIVE_FIELDS}
     return ((path, value) for path, value in _iter_leaves(spec) if not path.endswith(_FILLED_IN))

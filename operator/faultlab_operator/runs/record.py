@@ -20,7 +20,7 @@ from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDoc
 from faultlab.contract.run_files import CONTAINERS_FILE, LEAD_FILE, LOGS_FILE, RESPONSES_FILE
 from faultlab.contract.wording import add_missing_weight
 from faultlab.masking import Masker
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab_operator.common.masking import ManifestSecrets, omit_data_files
 from faultlab_operator.common.pod_problems import Crash, UnreadyContainer
 from faultlab_operator.runs.aftermath import Aftermath
 from faultlab_operator.runs.decoding import decode_stored
@@ -319,14 +319,14 @@ def write_record(directory: Path, record: RunRecord) -> None:
 
 
 def mask_secrets(record: RunRecord, secrets: ManifestSecrets, masker: Masker | None = None) -> RunRecord:
-    """Returns the record with its specs, reasons and names of files masked.
+    """Returns the record with its specs, reasons and names of files masked, and without data files.
 
     `masker` is for the texts, if it knows more than the manifest's `secrets`.
     """
     masker = masker or secrets.masker
     return msgspec.structs.replace(
         record,
-        spec=secrets.mask(record.spec),
+        spec=omit_data_files(secrets.mask(record.spec)),
         faults=tuple(_mask_fault_secrets(fault, secrets, masker) for fault in record.faults),
         calls=tuple(
             msgspec.structs.replace(calls_record, calls=masker.mask(calls_record.calls))

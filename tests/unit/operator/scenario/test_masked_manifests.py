@@ -8,13 +8,13 @@ import pytest
 import yaml
 from rich.console import Console
 
-from faultlab.contract.locustfile.files import pack
+from faultlab.contract.locustfile.files import Files, pack
 from faultlab.masking import PLACEHOLDER
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.locustfile import with_locustfile
 from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.runner import RunTarget, open_world
-from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
+from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest, omit_data_files
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.report.side_by_side import build_setting_rows
 
@@ -168,6 +168,31 @@ def test_an_earlier_releases_run_keeps_its_verdict_and_loses_its_secret(tmp_path
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Pass"
     assert markers_in(json.dumps(verdict.settings)) == set()
+
+
+def with_users(table: str) -> dict[str, Any]:
+    files = {"load.py": "pass", "locust.conf": "tags = a", "data/users.csv": table}
+    return {"path": "load.py", "files": files, "packedFiles": {"data/more.json": pack(table.encode())}}
+
+
+def test_a_run_keeps_the_loads_code_but_not_its_data_files(tmp_path: Path) -> None:
+    made = service_run(lambda *_: OK, '{check: errorRate, during: fault, atMost: "0.05"}')
+    made.record.spec["load"]["locustfile"] = with_users("alice,Mk7Here")
+    verdict = judged(made, tmp_path)
+    kept = verdict.settings["load"]["locustfile"]
+    contents = dict(Files(kept["files"], kept["packedFiles"]).iter_unpacked())
+    assert verdict.verdict == "Pass"
+    assert (contents["load.py"], contents["locust.conf"]) == (b"pass", b"tags = a")
+    assert contents["data/users.csv"] == contents["data/more.json"]
+    assert contents["data/users.csv"].startswith(f"{PLACEHOLDER} 13 bytes".encode())
+    assert_mentions(describe_placeholder_problem(verdict.settings), "users.csv", "more.json", "--locustfile")
+
+
+def test_a_comparison_tells_whether_a_data_file_has_changed_also_since_an_earlier_release() -> None:
+    old = of_load(**with_users("alice,Mk7Here"))
+    assert build_setting_rows([old, omit_data_files(old)]) == []
+    rows = build_setting_rows([old, omit_data_files(of_load(**with_users("alice,Mk7Else")))])
+    assert (len(rows), markers_in(str(rows))) == (2, set())
 
 
 def test_expectations_keep_distinct_endpoints() -> None:
