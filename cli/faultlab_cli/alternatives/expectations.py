@@ -95,12 +95,16 @@ def _get_expectations(spec: Document) -> list[Document]:
 
     if spec.get("expect") is not None:
         return get_list_entries(spec, "expect")
-    has_faults = bool(spec.get("timeline") or spec.get("nemesis"))
+    faults = (
+        [None]
+        if spec.get("nemesis")
+        else [entry.get("fault") for entry in get_list_entries(spec, "timeline")]
+    )
     changed = (change.get("system") for change in get_list_entries(spec, "changes"))
     has_rollouts = any(
         isinstance(system, dict) and system.get("kind") in WORKLOAD_KINDS for system in changed
     )
-    defaults = build_default_expectations(has_faults=has_faults, has_rollouts=has_rollouts)
+    defaults = build_default_expectations(faults, has_rollouts=has_rollouts)
     return [expectation.wire() for expectation in defaults]
 
 

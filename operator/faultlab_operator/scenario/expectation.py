@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
-from typing import Annotated, ClassVar, Final
+from typing import Annotated, Any, ClassVar, Final
 
 from pydantic import Field
 
@@ -303,12 +303,31 @@ class Expectation(Model):
         return read_expect_entry(self.wire())
 
 
-def build_default_expectations(*, has_faults: bool, has_rollouts: bool = False) -> list[Expectation]:
-    """Returns what is expected of a service whose scenario does not say. A light load can decide these."""
+def build_default_expectations(faults: Sequence[Any], *, has_rollouts: bool = False) -> list[Expectation]:
+    """Returns what is expected of a service whose scenario does not say.
+
+    `faults` has the unvalidated manifests of the timeline's faults, or None for a nemesis.
+    """
     if has_rollouts:
         # Without a fault there is no recovery to check, and a new image may fail only once it has taken over.
-        periods = ["fault", CHANGE] if has_faults else [CHANGE, "after"]
+        periods = ["fault", CHANGE] if faults else [CHANGE, "after"]
     else:
-        periods = ["fault" if has_faults else "before"]
+        periods = ["fault" if faults else "before"]
     errors = [Expectation(check="errorRate", during=period, at_most="0.05") for period in periods]
-    return [*errors, Expectation(check=RECOVERED, at_most="10s")] if has_faults else errors
+    if all(map(_is_graceful_replacement, faults)):
+        # A replacement lasts as long as its pods take to start and stop, which dilutes any share of errors.
+        for expectation in errors:
+            if expectation.during in ("fault", CHANGE):
+                expectation.at_most = "0"
+                expectation.ignore_keep_alive_races = True
+    return [*errors, Expectation(check=RECOVERED, at_most="10s")] if faults else errors
+
+
+def _is_graceful_replacement(fault: Any) -> bool:
+    """Returns whether an unvalidated fault replaces pods, and gives them time to finish their requests."""
+    match fault:
+        case {"kind": "PodFault", "spec": {"gracePeriod": str(period)}}:
+            return bool(period.strip("0.hms"))
+        case {"kind": "PodFault"}:
+            return True
+    return False

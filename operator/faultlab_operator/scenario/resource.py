@@ -340,7 +340,8 @@ class ScenarioSpec(Model):
         default=None,
         description="What must hold for a Pass. Required, except for your own client, whose workload has "
         "default checks, and for a service: by default at most 5% of its "
-        "requests may fail during the faults and rollouts, and it must recover within 10s.",
+        "requests may fail during the faults, none if they only replace pods gracefully, and it must "
+        "recover within 10s.",
     )
     alternatives: Annotated[list[Alternative], Field(max_length=MAX_ALTERNATIVES)] | None = Field(
         default=None, description="Variants of this scenario that prevent its anomalies, or show others."
@@ -508,9 +509,8 @@ class ScenarioSpec(Model):
         """`expect`, or the defaults of a client's workload or of a service."""
         if self.expect is None and self.load is not None and self.load.workload is not None:
             return [Expectation(check=name) for name in CLIENT_WORKLOADS[self.load.workload].checks]
-        return self.expect or build_default_expectations(
-            has_faults=bool(self.timeline or self.nemesis), has_rollouts=self.changes_workloads
-        )
+        faults = [None] if self.nemesis else [entry.fault.wire() for entry in self.timeline]
+        return self.expect or build_default_expectations(faults, has_rollouts=self.changes_workloads)
 
 
 class ScenarioPhase(Model):
