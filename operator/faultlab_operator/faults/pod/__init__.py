@@ -4,10 +4,12 @@ from typing import Final
 
 from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
 from faultlab_operator.faults.contract import ApiFault, FaultKind, Verb
+from faultlab_operator.faults.pod.doubts import NO_POD_EVICTED, find_untested_doubt
 from faultlab_operator.faults.pod.removal import find_successors, step
 from faultlab_operator.faults.pod.resource import PodFault
 from faultlab_operator.faults.pod.workloads import find_workloads
 from faultlab_operator.faults.roles import choose_targets
+from faultlab_operator.faults.verdict_hooks import VerdictHooks
 
 _MAX_TARGETS: Final = 250
 """The maximum number of targets, which is the size of the largest system."""
@@ -59,4 +61,5 @@ FAULT: Final[FaultKind[PodFault]] = FaultKind(
         find_successors=find_successors,
     ),
     replaces=lambda fault: fault.status.replacement,
+    verdict_hooks=VerdictHooks(doubts=(NO_POD_EVICTED,), find_untested_doubt=find_untested_doubt),
 )

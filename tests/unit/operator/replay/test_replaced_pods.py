@@ -87,15 +87,16 @@ def test_requests_that_a_deletion_drops_fail_and_are_blamed_on_it(tmp_path: Path
     assert_mentions(verdict.lesson.cause, "10.0 s", "web-old", "deleted", "grace period", "5s")
 
 
-def test_a_budgets_refusal_is_judged_and_reported(tmp_path: Path) -> None:
+def test_a_budgets_refusal_of_every_eviction_is_no_pass(tmp_path: Path) -> None:
     verdict = recounted(shop(Replacement(refused=(REFUSAL,)), "evict"), tmp_path)
-    assert verdict.verdict == "Pass", verdict.reasons
-    refused = "the eviction of web-old was requested, and the PodDisruptionBudget web-budget refused it"
-    assert refused in verdict.headline[0]
+    assert verdict.verdict == "Inconclusive"
+    find_mention(verdict.reasons, "PodDisruptionBudget", "evict no pod")
+    find_mention(verdict.story, "web-old", "web-budget", "refused")
 
 
 def test_an_eviction_that_a_budget_only_delayed_is_reported_as_delayed(tmp_path: Path) -> None:
     verdict = recounted(shop(msgspec.structs.replace(REPLACED, refused=(REFUSAL,)), "evict"), tmp_path)
+    assert verdict.verdict == "Pass", verdict.reasons
     find_mention(verdict.story, "web-budget", "delayed")
 
 
