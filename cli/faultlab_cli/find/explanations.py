@@ -45,8 +45,8 @@ _BY_CHECK: Final[Mapping[str, Explanation]] = {
     "workResumes": _STALLED,
     "errorsStop": _STALLED._replace(rule="An error that a fault causes must end with the fault."),
     "amplification": Explanation(
-        "More than three retries of each call overload a dependency that is already failing.",
-        "Retry at one layer only, with a budget and exponential backoff.",
+        "Extra calls, from retries or a cache that no longer fills, overload a dependency that is failing.",
+        "Retry at one layer only, with a budget and exponential backoff, and serve stale cache entries.",
     ),
     "retryAfterHonored": Explanation(
         "A caller that is rate-limited must wait before it calls again.",

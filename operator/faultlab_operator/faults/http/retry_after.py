@@ -2,7 +2,7 @@
 
 A retry looks like another user's call, and over a whole fault a patient caller makes as many as a hasty one.
 But until the first wait is over, no retry is due at all. So any calls beyond the usual ones in that time came
-too early.
+too early, unless a cache usually saves them: without its cache, each request makes a first call.
 """
 
 from itertools import pairwise
@@ -80,7 +80,11 @@ def _check_calls(calls: CallsRecord, run: JudgedRun, wait_ns: int) -> CheckRecor
     )
     result: Literal["pass", "fail", "unknown"] = "pass"
     damage = None
-    if early.calls > max(expected, expected_by_time) + margin:
+    is_excessive = early.calls > max(expected, expected_by_time) + margin
+    if is_excessive and early.calls <= early.requests + EDGE_CALLS:
+        result = "unknown"
+        message = f"{message}; that may be a cache that no longer fills: use requests that always call"
+    elif is_excessive:
         clause = f"callers retried without waiting for {wait}, as they were asked to"
         result = "fail"
         message = f"{clause}: {message}"

@@ -1,6 +1,7 @@
 """Runs with an HttpFault: what its counts say about the run, and the checks of retries."""
 
 import re
+from itertools import count
 
 import pytest
 from msgspec.structs import replace
@@ -246,6 +247,13 @@ def rate_limited_run(calls, spec=WAIT, **options):
 )
 def test_only_retries_before_the_wait_is_over_violate_retry_after(tmp_path, calls, spec, verdict):
     assert judged(rate_limited_run(calls, spec), tmp_path).verdict == verdict
+
+
+def test_a_cache_that_no_longer_fills_is_not_accused_of_retrying(tmp_path):
+    requests = count()
+    run = rate_limited_run(lambda time, _endpoint: BEGINS <= time < HEALED or next(requests) % 5 == 0)
+    (check,) = judged(run, tmp_path).checks
+    assert (check.result, "cache" in check.message) == ("unknown", True)
 
 
 def test_background_calls_that_go_on_while_users_wait_are_no_early_retries(tmp_path):
