@@ -57,7 +57,7 @@ async def fetch_status(
         texts = [_extract_text(at, reply) for reply in replies]
         return texts[len(auth_commands) :]
 
-    ping, *infos = await send(("PING",), ("INFO", "server"), ("INFO", "replication"))
+    ping, *infos = await send(("PING",), ("INFO", "server"), ("INFO", "replication"), ("INFO", "memory"))
     status = parse_status(at, ping, "\n".join(infos))
     if status.shard is None:
         return status
@@ -91,7 +91,8 @@ def _make_not_redis_error(at: str, received: str) -> Unsuitable:
 def parse_status(at: str, ping: str, info: str) -> ServerStatus:
     """Parses the replies to PING and INFO.
 
-    `at` names the server in messages. Raises Unsuitable for a Sentinel, or if INFO has no role.
+    `at` names the server in messages. Raises Unsuitable for a Sentinel, for a server that evicts keys,
+    or if INFO has no role.
     """
     fields = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
     # Valkey has its own names for mode and version; its redis_version is only what it is compatible with.
@@ -101,6 +102,12 @@ def parse_status(at: str, ping: str, info: str) -> ServerStatus:
             "WrongMode",
             f"{at} is a Sentinel, which holds no data: write the Redis servers' port in spec.port, usually "
             "6379, and a selector without pods of Sentinels alone",
+        )
+    if fields.get("maxmemory", "0") != "0" and fields.get("maxmemory_policy") != "noeviction":
+        raise Unsuitable(
+            "WrongMode",
+            f"{at} evicts keys when it is full, so the load's keys could push out yours, and its own would "
+            "look lost: test a server with `maxmemory-policy noeviction`",
         )
     if "role" not in fields:
         raise Unsuitable("NotSpoken", f"{at} does not say its role: {info[:80]!r}")

@@ -229,3 +229,12 @@ async def test_http_and_tls_are_recognised(http: aiohttp.ClientSession, tmp_path
     for serve, context, found in ((answer, None, "http"), (answer, tls, "tls"), (hang_up, None, "unknown")):
         async with await asyncio.start_server(serve, HERE, 0, ssl=context) as server:
             assert await detect_protocol(http, HERE, server.sockets[0].getsockname()[1]) == found
+
+
+def test_a_redis_that_evicts_keys_gets_no_load() -> None:
+    info = "role:master\r\nmaxmemory:{}\r\nmaxmemory_policy:{}\r\n"
+    assert redis.parse_status("redis-0", "PONG", info.format(0, "allkeys-lru")).ready
+    assert redis.parse_status("redis-0", "PONG", info.format(1024, "noeviction")).ready
+    for policy in ("allkeys-lru", "volatile-ttl"):
+        with pytest.raises(Unsuitable, match="maxmemory-policy noeviction"):
+            redis.parse_status("redis-0", "PONG", info.format(1024, policy))
