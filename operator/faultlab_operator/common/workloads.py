@@ -42,3 +42,9 @@ def summarize_pods(pods: Sequence[str], workloads: Mapping[str, str]) -> str:
         return f"{len(pods)} pods of {next(iter(counts))}"
     parts = [f"{count} of {name}" for name, count in counts.items()]
     return f"{len(pods)} pods ({join_names([*parts, f'{others} more'] if others else parts)})"
+
+
+def split_ordinal(name: str) -> tuple[str, int]:
+    """Returns a key that sorts pod names by their trailing number, so that `db-2` precedes `db-10`."""
+    stem, _, ordinal = name.rpartition("-")
+    return (stem, int(ordinal)) if ordinal.isdigit() else (name, -1)

@@ -10,6 +10,7 @@ from faultlab_operator.common.containers import (
     find_serving_ports,
     list_container_names,
 )
+from faultlab_operator.common.workloads import split_ordinal
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
@@ -52,7 +53,7 @@ def find_scope(fault: FaultResource, cache: Cache) -> Scope:
     system = _require_single_system(found, labels)
     if selector.whole_system:
         return _build_scope(fault, system, _list_system_members(system, cache), cache)
-    return _build_scope(fault, system, tuple(sorted(found[system], key=_ordinal_sort_key)), cache)
+    return _build_scope(fault, system, tuple(sorted(found[system], key=split_ordinal)), cache)
 
 
 def locate_pods(
@@ -226,9 +227,3 @@ def _list_load_pods(fault: FaultResource, system: Key, cache: Cache) -> tuple[st
     if own:
         loads = [name for name in loads if name in (*own, *fault.spec.named_loads)]
     return tuple(f"{name}-load" for name in loads)
-
-
-def _ordinal_sort_key(name: str) -> tuple[str, int]:
-    """Returns a key that sorts names by their numeric suffix, so that `db-2` precedes `db-10`."""
-    stem, _, ordinal = name.rpartition("-")
-    return (stem, int(ordinal)) if ordinal.isdigit() else (name, -1)

@@ -184,13 +184,6 @@ class MembersHub:
                 views[follower.name] = msgspec.structs.replace(views[follower.name], reachable=False)
         return views
 
-    def get_addresses(self, system: Key) -> dict[str, str]:
-        """Returns the pod IP of each member that is followed."""
-        cluster = self._clusters.get(system)
-        if cluster is None:
-            return {}
-        return {member: follower.address for member, follower in cluster.followers.items()}
-
     def get_admin_url(self, system: Key, member: str) -> str | None:
         """Returns the URL of a member's admin port; None if the member is not followed."""
         cluster = self._clusters.get(system)

@@ -22,6 +22,7 @@ from faultlab_operator.common.controllers import Workload, find_superseded_pods
 from faultlab_operator.common.controllers import find_workload as find_workload
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.common.readiness import is_pod_ready
+from faultlab_operator.common.workloads import split_ordinal
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import (
     MAX_MEMBERS,
@@ -162,7 +163,7 @@ def find_external_pods(
         )
     return sorted(
         (_to_external_pod(pod, system.spec.client_port) for pod in selected),
-        key=lambda member: _ordinal_sort_key(member.name),
+        key=lambda member: split_ordinal(member.name),
     )
 
 
@@ -299,9 +300,3 @@ def _find_store_container(pod: Pod, port: int) -> str:
 def _get_started_at(container: Mapping[str, Any]) -> str:
     """Returns when the container with this status started, or an empty string if it is not running."""
     return ((container.get("state") or {}).get("running") or {}).get("startedAt") or ""
-
-
-def _ordinal_sort_key(name: str) -> tuple[str, int]:
-    """Returns a key that sorts pod names by their trailing number, so that `db-2` precedes `db-10`."""
-    stem, _, ordinal = name.rpartition("-")
-    return (stem, int(ordinal)) if ordinal.isdigit() else (name, -1)

@@ -248,7 +248,6 @@ async def test_a_member_that_moved_is_followed_to_its_new_address(
     hub: MembersHub, members: list[Any]
 ) -> None:
     hub.follow(DEMO, ("demo-0",), {"demo-0": "127.77.0.99"})
-    await until(lambda: hub.get_addresses(DEMO) == {"demo-0": "127.77.0.99"})
     assert not hub.get_views(DEMO)["demo-0"].reachable
     hub.follow(DEMO, ("demo-0",), {"demo-0": members[0].address})
     await until(lambda: hub.get_views(DEMO)["demo-0"].reachable)
