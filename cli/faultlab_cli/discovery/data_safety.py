@@ -1,8 +1,8 @@
 """The one rule that protects users' data. Pure.
 
 Nothing shows from outside whether a workload's data would survive a restart. So the lab restarts only what it
-has created, and what the user has given up. A moved clock needs more, since its program may delete data in
-any other workload.
+has created, and what the user has given up. The same holds for a failover, which can discard the writes of
+other clients. A moved clock needs more, since its program may delete data in any other workload.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -11,8 +11,8 @@ from typing import Any
 
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
 from faultlab.text import join_names
-from faultlab_cli.discovery.harms import list_restarted, may_restart_in_outage, select_by_labels
-from faultlab_cli.discovery.workloads import Workload
+from faultlab_cli.discovery.harms import list_disturbed, list_restarted, may_fail_over, may_restart_in_outage
+from faultlab_cli.discovery.workloads import Workload, select_by_labels
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 Object = Mapping[str, Any]
@@ -44,20 +44,21 @@ class DataRule:
         is_given_up = self.allows_data_loss or workload.name in self.disposable or workload in self.created
         return is_given_up and workload.name not in self.protected
 
-    def explain_refusal(self, workloads: Iterable[Workload]) -> str:
+    def explain_refusal(self, workloads: Iterable[Workload], harm: str = "restart") -> str:
         """Returns why not all of the workloads may be restarted; empty if they may."""
         names = list(dict.fromkeys(workload.name for workload in workloads if not self.may_restart(workload)))
         if protected := [name for name in names if name in self.protected]:
-            return f"it can restart {join_names(protected)}, which --protect names"
+            return f"it can {harm} {join_names(protected)}, which --protect names"
         options = " ".join(f"--disposable {name}" for name in names)
-        return f"it can restart {join_names(names)}, which may lose data: add {options}" if names else ""
+        return f"it can {harm} {join_names(names)}, which may lose data: add {options}" if names else ""
 
     def find_refusal(self, timeline: Sequence[Object], dependents: Sequence[Workload] = ()) -> str:
         """Returns why the faults may not run; empty if they may.
 
         `dependents` are the workloads that lose a dependency under the faults, directly or not.
         """
-        restarted: list[Workload] = []
+        restarted = list(filter(may_restart_in_outage, dependents))
+        disturbed: list[Workload] = []
         for fault in (entry["fault"] for entry in timeline):
             scope = self._find_scope(fault["spec"].get("selector") or {})
             if risk := self._describe_unbounded_risk(fault, scope):
@@ -66,7 +67,13 @@ class DataRule:
                 if not self.allows_data_loss:
                     return f"{risk}: add --allow-data-loss"
             restarted += list_restarted(fault, timeline, scope or ())
-        return self.explain_refusal([*restarted, *filter(may_restart_in_outage, dependents)])
+            disturbed += list_disturbed(fault, timeline, scope or ())
+        if any(workload.may_be_store for workload in disturbed):
+            disturbed += dependents  # One store may elect its primary through another, as Patroni does.
+        everyone = [*self.members, *self.others]
+        failing = [store for store in disturbed if store not in restarted and may_fail_over(store, everyone)]
+        harm = "force a failover or restart of" if failing else "restart"
+        return self.explain_refusal([*restarted, *failing], harm)
 
     def _describe_unbounded_risk(self, fault: Object, scope: Sequence[Workload] | None) -> str:
         """Returns how the fault can destroy data that no `--disposable` could name; empty if it cannot."""

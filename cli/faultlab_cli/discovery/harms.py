@@ -1,10 +1,9 @@
-"""Says which workloads a fault can restart, by itself or through a liveness probe. Pure."""
+"""Says which workloads a fault can restart, also through a liveness probe, or force to fail over. Pure."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from faultlab_cli.discovery.settings import get_labels
-from faultlab_cli.discovery.workloads import Workload
+from faultlab_cli.discovery.workloads import Workload, select_by_labels
 
 Object = Mapping[str, Any]
 
@@ -36,13 +35,44 @@ def may_restart_in_outage(workload: Workload) -> bool:
     return workload.has_liveness_probe and not stands_alone
 
 
+def list_disturbed(fault: Object, timeline: Sequence[Object], scope: Sequence[Workload]) -> list[Workload]:
+    """Returns the workloads whose pods the fault can stop, or keep from their peers.
+
+    A fault on the link from a mere client to a store leaves the store's own links alone.
+    """
+    spec = fault["spec"]
+    side = _get_isolated_side(spec) or (spec.get("between") or [_resolve_target(spec, timeline)])[0]
+    disturbed = [*_select_workloads(side, scope)]
+    if fault["kind"] in _NETWORK_KINDS and (calling_side := _get_calling_side(spec)):
+        callers = _select_workloads(calling_side, scope)
+        # A Sentinel is a tool.
+        if not any(caller.may_be_store or caller.purpose == "tool" for caller in callers):
+            return []
+        disturbed += callers
+    return disturbed
+
+
+def may_fail_over(workload: Workload, everyone: Sequence[Workload]) -> bool:
+    """Returns whether the workload may be part of a replicated store, which can lose writes in a failover.
+
+    Manifests need not show who replicates whom, so any other pod of the same kind of store may be a peer.
+    """
+    alike = [other for other in everyone if workload.store and other.store == workload.store] or [workload]
+    return workload.may_be_store and sum(other.replicas for other in alike) > 1
+
+
+def _get_isolated_side(spec: Object) -> Object | None:
+    """Returns the pods that a partition isolates. None for other faults and topologies."""
+    topology = spec.get("topology") or {}
+    return topology.get("with") if topology.get("type") == "isolate" else None
+
+
 def _resolve_target(spec: Object, timeline: Sequence[Object]) -> Object | None:
     """Returns a fault's target. For `hitBy` that is the earlier fault's, or None if it may be any member."""
     target: Object | None = spec.get("target")
     if target and "hitBy" in target:
         earlier = timeline[int(target["hitBy"].removeprefix("timeline."))]["fault"]["spec"]
-        topology = earlier.get("topology") or {}
-        target = topology.get("with") if topology.get("type") == "isolate" else earlier.get("target")
+        target = _get_isolated_side(earlier) or earlier.get("target")
     return target
 
 
@@ -51,15 +81,6 @@ def _get_calling_side(spec: Object) -> Object | None:
     link = spec.get("between") or [None]
     side: Object | None = (spec.get("topology") or {}).get("towards") or spec.get("callers") or link[-1]
     return side
-
-
-def select_by_labels(labels: Mapping[str, str], workloads: Sequence[Workload]) -> list[Workload]:
-    """Returns the workloads that have a pod with all of the labels."""
-    return [
-        workload
-        for workload in workloads
-        if any(labels.items() <= get_labels(pod).items() for pod in workload.pods)
-    ]
 
 
 def _select_workloads(side: Object | None, scope: Sequence[Workload]) -> Sequence[Workload]:

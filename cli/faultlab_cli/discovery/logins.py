@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from faultlab_cli.discovery.settings import format_command_line, get_variables
+from faultlab_cli.discovery.settings import format_settings, get_variables
 
 Object = Mapping[str, Any]
 
@@ -50,8 +50,7 @@ def detect_login(speaks: str | None, container: Object, files: str) -> Login:
     secret = _find_login_secret(passwords, container)
     if speaks == "postgres":
         return _find_postgres_login(container, secret, has_password=bool(passwords))
-    assignments = [f"{name}={value}" for name, value in get_variables(container).items()]
-    settings = "\n".join([format_command_line(container), *assignments])
+    settings = format_settings(container)
     required = bool(passwords or re.search(r"(--|^ *)requirepass\b", f"{settings}\n{files}", re.MULTILINE))
     user = "root" if speaks == "etcd" else "default"
     return Login(required, user, secret, needs_tls=_TLS.search(settings) is not None)

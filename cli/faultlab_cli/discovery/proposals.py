@@ -3,7 +3,6 @@
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import chain
 from typing import Final
 
 from faultlab.contract.labels import CHAOS, LOAD
@@ -17,9 +16,8 @@ from faultlab_cli.discovery.replicas import derive_store_name, group_stores
 from faultlab_cli.discovery.selectors import build_service_selector
 from faultlab_cli.discovery.service_experiments import ServiceExperiments
 from faultlab_cli.discovery.service_ports import ServicePort
-from faultlab_cli.discovery.settings import get_labels
 from faultlab_cli.discovery.store_experiments import build_store_scenarios, explain_untestable
-from faultlab_cli.discovery.workloads import Workload, select_workloads, selector_matches
+from faultlab_cli.discovery.workloads import Workload, select_workloads
 from faultlab_cli.errors import CliError
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.systems.existing.resource import MAX_MEMBERS
@@ -136,13 +134,11 @@ def _leave_out_restarts(plan: Plan, disposable: Collection[str]) -> None:
 
 def _find_network_policies(workloads: Sequence[Workload], inventory: Inventory) -> list[str]:
     """Returns the names of the NetworkPolicies that select a pod of these workloads."""
-    pods = list(chain.from_iterable(workload.pods for workload in workloads))
-    policies = []
-    for policy in inventory.network_policies:
-        selector = (policy.get("spec") or {}).get("podSelector") or {}
-        if any(selector_matches(selector, get_labels(pod)) for pod in pods):
-            policies.append(policy["metadata"]["name"])
-    return sorted(policies)
+    return sorted(
+        policy["metadata"]["name"]
+        for policy in inventory.network_policies
+        if select_workloads((policy.get("spec") or {}).get("podSelector") or {}, workloads)
+    )
 
 
 def _parse_logins(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:
@@ -371,10 +367,10 @@ def _keep_selectable(plan: Plan, inventory: Inventory, candidates: Sequence[Work
     Adds a remark to the plan for each workload that is dropped.
     """
     front = candidates[0]
-    sharing: list[list[Workload]] = []  # For each label of the front, the workloads that have it too.
-    for key in sorted(front.labels):
-        with_label = [workload for workload in candidates if key in workload.labels]
-        sharing.append(with_label)
+    # For each label of the front, the workloads that have it too.
+    sharing = [
+        [workload for workload in candidates if key in workload.labels] for key in sorted(front.labels)
+    ]
     choices = [list(candidates), *sorted(sharing, key=len, reverse=True), [front]]
     members = next((choice for choice in choices if build_service_selector(choice, inventory)), [])
     for workload in candidates:

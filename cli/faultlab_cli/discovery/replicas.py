@@ -99,10 +99,12 @@ def _are_same_store(first: Workload, second: Workload, inventory: Inventory) -> 
 def _find_peers(workload: Workload, inventory: Inventory) -> list[Workload]:
     """Returns the other workloads that the workload's settings name, by one of their pods or by a Service."""
     assert workload.server is not None
-    peers: list[Workload] = []
-    for host in workload.server.peers:
-        peers += _resolve_host(host, inventory)
-    return [peer for peer in peers if peer is not workload]
+    return [
+        peer
+        for host in workload.server.peers
+        for peer in _resolve_host(host, inventory)
+        if peer is not workload
+    ]
 
 
 def _resolve_host(host: str, inventory: Inventory) -> list[Workload]:

@@ -68,18 +68,12 @@ def build_target(group: Sequence[Workload], members: Sequence[Workload]) -> Docu
 
 def _find_shared_label_keys(workloads: Sequence[Workload]) -> list[str]:
     """Returns the label keys that every workload has, whatever their values."""
-    keys = list(workloads[0].labels)
-    for workload in workloads:
-        keys = [key for key in keys if key in workload.labels]
-    return keys
+    return [key for key in workloads[0].labels if all(key in workload.labels for workload in workloads)]
 
 
 def _label_values(workloads: Sequence[Workload], keys: Sequence[str]) -> Values:
     """Returns, for each label key, the sorted distinct values that the workloads have."""
-    values: dict[str, list[str]] = {}
-    for key in keys:
-        values[key] = sorted({workload.labels[key] for workload in workloads})
-    return values
+    return {key: sorted({workload.labels[key] for workload in workloads}) for key in keys}
 
 
 def _choose_simplest_selector(
@@ -142,17 +136,13 @@ def _find_exclusions(own: Sequence[Labels], others: Sequence[Labels]) -> Values 
     for other in others:
         if any(other.get(key) in excluded[key] for key in excluded):
             continue
-        keys = [key for key in sorted(other) if not _any_has_label(own, key, other[key])]
+        keys = [key for key in sorted(other) if all(labels.get(key) != other[key] for labels in own)]
         if not keys:
             return None
         # A key that is already in use needs no further expression.
         key = next((key for key in keys if key in excluded), keys[0])
         excluded.setdefault(key, []).append(other[key])
     return excluded
-
-
-def _any_has_label(pods_labels: Sequence[Labels], key: str, value: str) -> bool:
-    return any(labels.get(key) == value for labels in pods_labels)
 
 
 def _build_expressions(values: Values, absent: Sequence[str], excluded: Values) -> Iterator[Document]:

@@ -9,7 +9,6 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from faultlab.text import join_names
-from faultlab_cli.discovery import vocabulary
 from faultlab_cli.discovery.documents import FAULT_S, Document, Proposal, choose_container
 from faultlab_cli.discovery.inventory import Inventory
 from faultlab_cli.discovery.replicas import derive_store_name, group_stores
@@ -19,7 +18,7 @@ from faultlab_cli.discovery.settings import parse_service_name
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_operator.common.containers import MESH_SIDECARS
 from faultlab_operator.faults.roles import MAX_TARGETS
-from faultlab_operator.faults.shapes import NO_ERRORS, SHAPES, Aim, Step
+from faultlab_operator.faults.shapes import NO_ERRORS, POD_START_S, SHAPES, Aim, Step
 from faultlab_operator.systems.existing.resource import MAX_MEMBERS
 
 _FEW_ERRORS: Final = {"check": "errorRate", "atMost": "0.05", "during": "fault"}
@@ -33,8 +32,6 @@ _DNS_TTL_S: Final = 30
 """How long a cluster's DNS usually goes on answering with the address of a pod that is gone."""
 _UNPROBED_START_S: Final = 30
 """The time allowed for a container to start, if no readiness probe says how long that takes."""
-_POD_START_S: Final = 60
-"""The time allowed for a new pod to be scheduled, and to pull its image."""
 _MAX_PER_CATEGORY: Final = 2
 """How many databases, brokers, workers or backends get the same experiment."""
 
@@ -103,7 +100,12 @@ class ServiceExperiments:
 
     def propose_all(self) -> list[Proposal]:
         """Returns the experiments in the order in which they should run. Also fills `hit` and `remarks`."""
-        optional, needed = self._split_optional_services()
+        services = [
+            other
+            for other in self._others
+            if other.first.purpose == "service" and not self._inventory.is_worker(other.first)
+        ]
+        needed = [service for service in services if service not in self._optional]
         core = self._find_core_service(needed)
         stores = [other for other in self._others if other.first.store and other not in self._optional]
         brokers = [store for store in stores if store.first.may_be_broker][:_MAX_PER_CATEGORY]
@@ -112,8 +114,8 @@ class ServiceExperiments:
         silenced = [*brokers, *remote]
 
         proposals = [self._propose_slowdown(component) for component in self._choose_to_slow(core, engines)]
-        proposals += self._propose_failed_calls([*needed, *optional])
-        proposals.append(self._propose_starvation(needed, optional))
+        proposals += self._propose_failed_calls(services)
+        proposals.append(self._propose_starvation())
         proposals += map(self._propose_cut_of_optional, self._optional)
         proposals += map(self._propose_cut_of_needed, silenced)
         proposals += self._propose_zone_cut(needs_stand_in=not silenced)
@@ -127,16 +129,6 @@ class ServiceExperiments:
         for component in (*brokers, *killed):
             proposals += self._propose_kill(component)
         return proposals
-
-    def _split_optional_services(self) -> tuple[list[Component], list[Component]]:
-        """Returns the services that users can do without, and the others."""
-        services = [
-            other
-            for other in self._others
-            if other.first.purpose == "service" and not self._inventory.is_worker(other.first)
-        ]
-        optional = [service for service in services if service in self._optional]
-        return optional, [service for service in services if service not in optional]
 
     def _find_core_service(self, services: Sequence[Component]) -> list[Component]:
         """Returns the most important service that calls or is called by another, if there is one.
@@ -162,11 +154,7 @@ class ServiceExperiments:
     def _choose_services_to_kill(self, core: Sequence[Component]) -> list[Component]:
         """Returns the front, the core services, one pooler and some workers."""
         poolers = [other for other in self._others if other.first.purpose == "pooler"]
-        workers = [
-            other
-            for other in self._others
-            if self._inventory.is_worker(other.first) and not vocabulary.NOT_WORKER.search(other.name)
-        ]
+        workers = [other for other in self._others if self._inventory.is_worker(other.first)]
         return [self._front, *core, *poolers[:1], *workers[:_MAX_PER_CATEGORY]]
 
     def _find_headless_backends(self) -> list[Component]:
@@ -185,10 +173,9 @@ class ServiceExperiments:
 
     def _find_components(self) -> Iterator[Component]:
         """Yields the system's stores, workers and workloads behind a Service, if a fault can target them."""
-        stores: list[list[Workload]] = []
-        for store in group_stores(self._inventory):
-            store_members = [workload for workload in store if workload in self._members]
-            stores.append(store_members)
+        stores = [
+            [part for part in store if part in self._members] for store in group_stores(self._inventory)
+        ]
         served = [
             [member]
             for member in self._members
@@ -202,10 +189,8 @@ class ServiceExperiments:
 
     def _list_callers(self, component: Component) -> list[Workload]:
         """Returns the system's workloads that call any workload of the component, each once."""
-        callers: list[Workload] = []
-        for workload in component.workloads:
-            callers += self._inventory.list_callers(workload)
-        return [caller for caller in dict.fromkeys(callers) if caller in self._members]
+        calls = self._inventory.calls
+        return [member for member in self._members if set(calls.get(member, ())) & set(component.workloads)]
 
     def _rank_by_importance(self, component: Component) -> tuple[float, ...]:
         """Returns a sort key that puts the components that the front reaches first.
@@ -214,14 +199,10 @@ class ServiceExperiments:
         (fewest pods, no readiness probe).
         """
         distance = min(self._distances.get(workload, math.inf) for workload in component.workloads)
-        callers = (
-            len(self._list_callers(component))
-            if distance < math.inf
-            else min(1, len(self._list_callers(component)))
-        )
+        callers = len(self._list_callers(component))
         return (
             distance == math.inf,
-            -callers,
+            -callers if distance < math.inf else not callers,
             distance,
             component.pods,
             component.first.ready_after_s is not None,
@@ -341,31 +322,18 @@ class ServiceExperiments:
             return "it has no port that is known to speak HTTP or gRPC without TLS"
         return ""
 
-    def _propose_starvation(self, needed: Sequence[Component], optional: Sequence[Component]) -> Proposal:
-        """Returns an experiment that takes most of one pod's CPU time.
-
-        The pod belongs to the front, unless a needed service that the front reaches requests more than twice
-        as much CPU as each of the others that it reaches, and as the front itself.
-        """
+    def _propose_starvation(self) -> Proposal:
+        """Returns an experiment that takes most of the CPU time of one of the front's pods."""
         component = self._front
-        why = "Every request passes through it"
-        reached = [service for service in (*needed, *optional) if service.first in self._distances]
-        largest, *rivals = sorted([self._front, *reached], key=lambda service: -service.first.cores)
-        if largest in needed and largest.first.cores > 2 * rivals[0].first.cores:
-            component = largest
-            why = "Of the services that requests reach, it requests by far the most CPU"
+        why = "Every request passes through it; a busy node does this."
         shape = SHAPES["cpu"]
         steps = shape.build(
             Aim(component.one_pod_target, FAULT_S, container=choose_container(component.workloads))
         )
         title = shape.title.format(f"one pod of {component.name}")
         # The starved pod may fail its own probes.
-        expect = (
-            _FEW_ERRORS,
-            *self._expect_ready(may_lose=1 if component is self._front else 0),
-            _expect_restarts(1),
-        )
-        return self._propose("starve", component, title, f"{why}; a busy node does this.", steps, *expect)
+        expect = (_FEW_ERRORS, *self._expect_ready(may_lose=1), _expect_restarts(1))
+        return self._propose("starve", component, title, why, steps, *expect)
 
     def _propose_cut(self, component: Component, why: str, *expect: Document) -> Proposal:
         """Returns an experiment that isolates the component with a NetworkPartition, adding a bound on
@@ -441,11 +409,8 @@ class ServiceExperiments:
             self.remarks.append(f"restarting {front.title}: {reason}")
         if front.kind == "DaemonSet":
             return  # A drain leaves its pods alone.
-        if front.replicas == 1 and not front.has_budget:
-            self.remarks.append(
-                f"evicting {component.name}: with one replica and no PodDisruptionBudget, "
-                "every drain is an outage"
-            )
+        if front.replicas == 1:
+            self.remarks.append(f"evicting {component.name}: with one replica, a drain is an outage or hangs")
             return
         target, victim = component.build_limited_target(MAX_TARGETS)
         why = (
@@ -471,23 +436,19 @@ class ServiceExperiments:
         """
         front = self._front.first
         steps = _build_replacement(action, target, front)
-        bound = _FEW_ERRORS if action == "evict" else NO_ERRORS
         if action == "delete":
             ready = self._expect_ready(may_lose=1)
         elif action == "evict" and not front.has_budget:
             ready = self._expect_ready(may_lose=MAX_TARGETS)
         else:  # The strategy or the budget says how many may go at a time.
             ready = [_SOME_READY] if self._endpoints > 1 else []
-        proposal = self._propose(action, self._front, title, why, steps, bound, *ready, _expect_restarts(0))
+        proposal = self._propose(
+            action, self._front, title, why, steps, NO_ERRORS, *ready, _expect_restarts(0)
+        )
         # Users keep their connections, so too few of them may all miss the pods that go.
-        users = (
-            max(proposal.users, math.ceil(front.replicas / MAX_TARGETS))
-            if action == "evict"
-            else proposal.users
-        )
-        return proposal._replace(
-            extra_s=_estimate_replacement_s(front, rounds), users=users, reconnects=False
-        )
+        if action == "evict":
+            proposal = proposal._replace(users=max(proposal.users, math.ceil(front.replicas / MAX_TARGETS)))
+        return proposal._replace(extra_s=_estimate_replacement_s(front, rounds), reconnects=False)
 
     def _propose_move(self, component: Component) -> Iterator[Proposal]:
         """Yields an experiment that gives a backend new addresses by replacing its pods.
@@ -520,7 +481,7 @@ class ServiceExperiments:
             "addresses of new pods."
         )
         # Requests may fail while a store or an only pod is replaced. A stale address prevents the recovery.
-        expect = (_FEW_ERRORS, *self._expect_ready()) if first.replicas > 1 and not first.store else ()
+        expect = (NO_ERRORS, *self._expect_ready()) if first.replicas > 1 and not first.store else ()
         steps = _build_replacement(action, {**target, "mode": mode}, first)
         proposal = self._propose(
             action,
@@ -612,7 +573,7 @@ def _build_replacement(action: str, target: Document, workload: Workload) -> lis
     """Returns the PodFault with the action. It lasts long enough for a new pod to become ready."""
     shape = SHAPES[{"restart": "rollout", "delete": "replace", "evict": "evict"}[action]]
     ready_s = workload.ready_after_s or 0
-    return shape.build(Aim(target, min(3600, _POD_START_S + 10 * (ready_s // 10))))
+    return shape.build(Aim(target, min(3600, POD_START_S + 10 * (ready_s // 10))))
 
 
 def _count_rounds(workload: Workload) -> int:
@@ -623,4 +584,4 @@ def _count_rounds(workload: Workload) -> int:
 
 def _estimate_replacement_s(workload: Workload, rounds: int) -> int:
     """Returns how long that many successive replacements of the workload's pods may take."""
-    return _POD_START_S + rounds * ((workload.ready_after_s or 0) + workload.grace_s)
+    return POD_START_S + rounds * ((workload.ready_after_s or 0) + workload.grace_s)

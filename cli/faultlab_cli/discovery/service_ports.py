@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
-from faultlab_cli.discovery.settings import WEB_PORTS, get_labels, get_probes
-from faultlab_cli.discovery.workloads import Workload
+from faultlab_cli.discovery.settings import WEB_PORTS, get_probes
+from faultlab_cli.discovery.workloads import Workload, select_by_labels
 from faultlab_operator.common.containers import list_containers
 
 Object = Mapping[str, Any]
@@ -103,11 +103,7 @@ def find_workloads_behind(service: Object, workloads: Sequence[Workload]) -> lis
         # Patroni writes the endpoints of the Service that has its cluster's name.
         name = service["metadata"]["name"]
         return [workload for workload in workloads if workload.store and workload.name == name]
-
-    def is_selected(workload: Workload) -> bool:
-        return any(selector.items() <= get_labels(pod).items() for pod in workload.pods)
-
-    return sorted(filter(is_selected, workloads), key=lambda workload: -workload.replicas)
+    return sorted(select_by_labels(selector, workloads), key=lambda workload: -workload.replicas)
 
 
 def list_service_ports(service: Object, workload: Workload, routes: Sequence[Route]) -> Iterator[ServicePort]:
@@ -175,9 +171,7 @@ def _guess_protocol(port: Object, workload: Workload, route: Route | None) -> Pr
     if workload.purpose in ("store", "pooler"):
         return "a store's protocol"
     target = _find_container_port(port, workload)
-    probes: list[Object] = []
-    for container in list_containers(workload.pods[0]):
-        probes += get_probes(container)
+    probes = [probe for container in list_containers(workload.pods[0]) for probe in get_probes(container)]
     if _probe_actions(probes, "grpc", target):
         return "gRPC"
     http_probes = _probe_actions(probes, "httpGet", target)

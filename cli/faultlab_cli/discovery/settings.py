@@ -1,7 +1,7 @@
 """Reads a container's settings, and the hosts that they name. Pure. Secrets are never read."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from faultlab_operator.common.containers import list_containers
@@ -52,6 +52,12 @@ def get_variables(container: Object) -> dict[str, str]:
     return {variable["name"]: variable.get("value") or "" for variable in container.get("env") or ()}
 
 
+def format_settings(container: Object) -> str:
+    """Returns a line NAME=value for each of the container's variables, and then one for its command line."""
+    variables = [f"{name}={value}" for name, value in get_variables(container).items()]
+    return "\n".join([*variables, format_command_line(container)])
+
+
 def resolve_config_maps(pod: Object, config_maps: ConfigMaps) -> Object:
     """Returns a copy of the pod in which the variables from ConfigMaps have their values."""
     spec = dict(pod["spec"])
@@ -76,14 +82,20 @@ def _resolve_variables(container: Object, config_maps: ConfigMaps) -> Iterator[O
             yield variable
 
 
+def list_mounted_config_maps(volumes: Sequence[Object] | None) -> Iterator[str]:
+    """Yields the names of the ConfigMaps in a pod's volumes."""
+    for volume in volumes or ():
+        for source in (volume.get("projected") or {}).get("sources") or [volume]:
+            if "configMap" in source:
+                yield source["configMap"].get("name", "")
+
+
 def read_mounted_text(pod: Object, config_maps: ConfigMaps) -> str:
     """Returns the text of the ConfigMaps among the pod's volumes, without comment lines."""
     lines: list[str] = []
-    for volume in pod["spec"].get("volumes") or ():
-        for source in (volume.get("projected") or {}).get("sources") or [volume]:
-            name = (source.get("configMap") or {}).get("name", "")
-            for text in config_maps.get(name, {}).values():
-                lines += text.splitlines()
+    for name in list_mounted_config_maps(pod["spec"].get("volumes")):
+        for text in config_maps.get(name, {}).values():
+            lines += text.splitlines()
     return "\n".join(line for line in lines if not line.lstrip().startswith("#"))
 
 
@@ -99,12 +111,7 @@ def find_named_hosts(pod: Object, files: str) -> frozenset[str]:
             texts.append(value)
             if _HOST_VARIABLE.search(name.upper()):
                 hosts.update(word for word in value.split(",") if re.fullmatch(_HOST, word))
-    return frozenset(hosts | _find_addressed_hosts("\n".join(texts)))
-
-
-def _find_addressed_hosts(text: str) -> set[str]:
-    """Returns the hosts in the text's URLs and other addresses."""
-    return {in_url or with_port for in_url, with_port in _ADDRESS.findall(text)}
+    return frozenset(hosts.union(map("".join, _ADDRESS.findall("\n".join(texts)))))
 
 
 def parse_service_name(host: str, namespace: str) -> str | None:

@@ -5,7 +5,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
-from faultlab_cli.discovery.settings import format_command_line, get_variables
+from faultlab_cli.discovery.settings import format_settings
 from faultlab_cli.discovery.stores import Store
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_operator.common.containers import get_container_spec
@@ -57,12 +57,6 @@ def find_configured_folder(store: Store, container: Object) -> str | None:
     if store.title not in _FOLDERS:
         return None
     option, default = _FOLDERS[store.title]
-    if configured := re.findall(rf"(?:{option})[ =]+[\"']?([^\s\"']+)", _format_settings(container)):
+    if configured := re.findall(rf"(?:{option})[ =]+[\"']?([^\s\"']+)", format_settings(container)):
         return str(configured[-1]) if re.fullmatch(r"/[^$]*", configured[-1]) else None
     return _OLD_POSTGRES_VOLUME if _OLD_POSTGRES.fullmatch(container.get("image", "")) else default
-
-
-def _format_settings(container: Object) -> str:
-    """Returns a line for each of the container's variables, and then one for its command line."""
-    variables = [f"{name}={value}" for name, value in get_variables(container).items()]
-    return "\n".join([*variables, format_command_line(container)])

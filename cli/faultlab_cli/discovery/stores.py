@@ -4,13 +4,13 @@ An image's name is only one piece of evidence, since many teams build their own:
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
 from faultlab_cli.discovery import vocabulary
 from faultlab_cli.discovery.settings import (
     WEB_PORTS,
-    format_command_line,
+    format_settings,
     get_image_base_name,
     get_probes,
     get_variables,
@@ -228,12 +228,9 @@ def _build_server(
     """Describes a store's container: its client port, the peers that its settings and files name, and whether
     it is sharded.
     """
-    own_settings = "\n".join(_list_settings(container))
+    own_settings = format_settings(container)
     # A replica's first copy is often made by an init container.
-    init_settings: list[str] = []
-    for init_container in template["spec"].get("initContainers") or ():
-        init_settings += _list_settings(init_container)
-    settings = "\n".join([own_settings, *init_settings])
+    settings = "\n".join([own_settings, *map(format_settings, template["spec"].get("initContainers") or ())])
     peers: set[str] = set()
     for pattern in _PRIMARY:
         peers.update(re.findall(pattern, settings))
@@ -250,12 +247,6 @@ def _build_server(
     )
 
 
-def _list_settings(container: Object) -> Iterator[str]:
-    """Yields the container's command line, and each variable of its environment as NAME=value."""
-    yield format_command_line(container)
-    yield from (f"{name}={value}" for name, value in get_variables(container).items())
-
-
 def _find_client_port(container: Object, store: Store, settings: str, ports: Sequence[int]) -> int:
     """Returns the store's default port if the container declares it.
 
@@ -264,7 +255,7 @@ def _find_client_port(container: Object, store: Store, settings: str, ports: Seq
     declared = list_declared_ports(container)
     if store.port in declared:
         return store.port
-    configured = (int(number) for number in _PORT.findall(settings))
+    configured = (int(number) for number in reversed(_PORT.findall(settings)))
     # A Service may lead to a proxy beside the store, unless nothing else shows what the container is.
     served = () if store.port in ports or _match_store_by_image(container) else ports
     return next((port for port in (*configured, *declared, *served) if 0 < port < 65536), store.port)

@@ -22,8 +22,6 @@ TOOL: Final = re.compile(
 )
 """Monitoring and administration, by the image or the container: they have a Service, and yet no users."""
 FRONT: Final = _compile_words("front(end)?|web(app|site)?|www|ui|gateway|edge|nginx")
-NOT_WORKER: Final = _compile_words("(celery)?beat|(rq)?scheduler|cron|flower|dashboard")
-"""What runs beside the workers of a queue, but takes no jobs."""
 
 _POOLER: Final = _compile_words(
     "pgbouncer|pgpool2?|pgcat|odyssey|pooler|proxysql|maxscale|mysql-router|mongos|twemproxy|nutcracker"

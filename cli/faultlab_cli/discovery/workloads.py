@@ -16,7 +16,6 @@ from faultlab_cli.discovery.settings import (
     resolve_config_maps,
 )
 from faultlab_cli.discovery.stores import Server, Store, find_server, is_store_helper
-from faultlab_embedded.schema import quantity
 from faultlab_operator.common.containers import (
     find_serving_container,
     find_unambiguous_container,
@@ -58,15 +57,13 @@ class Workload:
     containers: tuple[str, ...]
     """The containers' names, including native sidecars and containers injected into the pods."""
     container: str | None
-    """The container that serves; None if nothing shows which. `image` and `cores` describe the likeliest."""
+    """The container that serves; None if nothing shows which. `image` describes the likeliest."""
     image: str
     purpose: Purpose
     server: Server | None
     login: Login
     hosts: frozenset[str]
     """The hosts that the workload's settings name."""
-    cores: float
-    """The CPU that the serving container requests, summed over all pods."""
     zones: frozenset[str]
     ready_after_s: int | None
     """How long its probes may take to find a new container ready; None without a readiness probe."""
@@ -86,6 +83,11 @@ class Workload:
     def store(self) -> Store | None:
         """The store that the pods run, or None if they run no recognized store."""
         return self.server.store if self.server else None
+
+    @property
+    def may_be_store(self) -> bool:
+        """Whether the pods run a recognized store, or have the stable identities that any store needs."""
+        return self.server is not None or self.kind == "StatefulSet"
 
     @property
     def may_be_broker(self) -> bool:
@@ -215,8 +217,9 @@ def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
         server=server,
         login=_detect_login(controller, related, server, container, files),
         hosts=find_named_hosts(pod, files),
-        cores=controller.replicas * _get_requested_cores(container),
-        zones=_find_zones(controller.pods, related),
+        zones=frozenset(
+            filter(None, (related.zones.get(pod["spec"].get("nodeName")) for pod in controller.pods))
+        ),
         ready_after_s=_estimate_readiness_delay_s(container),
         grace_s=pod["spec"].get("terminationGracePeriodSeconds", 30),
         rolls=controller.owner is None and _supports_rolling_restart(controller.spec),
@@ -240,29 +243,12 @@ def _detect_login(
     return detect_login(server.store.speaks, container, files)
 
 
-def _get_requested_cores(container: Object) -> float:
-    """Returns the container's CPU request in cores, or else its CPU limit, or else 0."""
-    resources = container.get("resources") or {}
-    # A container with a limit and no request asks for its limit.
-    requests = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
-    return float(quantity.parse(requests.get("cpu", 0)))
-
-
-def _find_zones(pods: Sequence[Object], related: RelatedObjects) -> frozenset[str]:
-    """Returns the zones of the nodes that the pods run on, as far as they are known."""
-    zones = (related.zones.get(pod["spec"].get("nodeName")) for pod in pods)
-    return frozenset(filter(None, zones))
-
-
 def _has_volume(controller_spec: Object, pods: Sequence[Object]) -> bool:
     """Returns whether the pods have persistent storage: a claim template, a claim or a host path."""
-    if controller_spec.get("volumeClaimTemplates"):
-        return True
-    for pod in pods:
-        for volume in pod["spec"].get("volumes") or ():
-            if "persistentVolumeClaim" in volume or "hostPath" in volume:
-                return True
-    return False
+    volumes = [volume for pod in pods for volume in pod["spec"].get("volumes") or ()]
+    return bool(controller_spec.get("volumeClaimTemplates")) or any(
+        "persistentVolumeClaim" in volume or "hostPath" in volume for volume in volumes
+    )
 
 
 def _guess_purpose(container: Object) -> Purpose:
@@ -315,6 +301,15 @@ def _supports_rolling_restart(spec: Object) -> bool:
         "partition"
     )
     return bool(spec) and not spec.get("paused") and not is_held_back
+
+
+def select_by_labels(labels: Mapping[str, str], workloads: Sequence[Workload]) -> list[Workload]:
+    """Returns the workloads that have a pod with all of the labels."""
+    return [
+        workload
+        for workload in workloads
+        if any(labels.items() <= get_labels(pod).items() for pod in workload.pods)
+    ]
 
 
 def select_workloads(selector: Object | None, workloads: Sequence[Workload]) -> list[Workload]:

@@ -2,7 +2,7 @@
 
 import hashlib
 import secrets
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -10,6 +10,7 @@ import msgspec
 
 from faultlab_cli.cluster.contexts import EMBEDDED_ORIGIN
 from faultlab_cli.cluster.kube import ApiError, Kube
+from faultlab_cli.discovery.settings import list_mounted_config_maps
 from faultlab_cli.discovery.workloads import Workload
 from faultlab_cli.errors import CliError
 from faultlab_cli.find.results import RESULTS_FILE
@@ -19,6 +20,7 @@ from faultlab_embedded.images.errors import ImageError
 from faultlab_operator.children.common import RESTARTED_AT
 from faultlab_operator.common.masking import mask_manifest
 from faultlab_operator.common.times import parse_time
+from faultlab_operator.scenario.diagnostics.pod_secrets import find_secret_references
 
 if TYPE_CHECKING:
     from faultlab_embedded.images.folders.registry import Folder
@@ -61,16 +63,27 @@ def compute_fingerprints(
         namespace = ""
         load["system"] = None
         spec["systems"] = [system["spec"] for system in spec["systems"]]
+    specs = [member.pods[0]["spec"] for member in members]
+    # The templates have the values of the ConfigMaps in variables, and the scenario those that it creates.
+    config_maps = {
+        name for pod in specs for name in list_mounted_config_maps(_drop_token(pod.get("volumes")))
+    }
+    for manifest in subject.source.spec.get("systems") or ():
+        if manifest["kind"] == "ConfigMap":
+            config_maps.discard(manifest["metadata"]["name"])
     parts = {
         "images": _identify_images(kube, members, list_scenario_images(subject.source.applied)),
         TEMPLATES: {member.name: _describe_template(member) for member in members},
-        "ConfigMaps": _read_config_maps(kube, subject, set(_list_mounted_config_maps(members))),
+        "ConfigMaps": {name: _identify_object(kube, subject, "configmaps", name) for name in config_maps},
         "Compose project": copy_inputs,
         "load": load,
         "scenario": [namespace, spec],
         "setup": list(setup),
         "choice of --optional": sorted(set(subject.optional)),
     }
+    # A copy's Secrets are new at each start, and `copy_inputs` covers their sources.
+    if not subject.is_copy and (names := dict(find_secret_references(specs))):
+        parts["Secrets"] = {name: _identify_object(kube, subject, "secrets", name) for name in names}
     return {name: _compute_digest(part) for name, part in parts.items()}
 
 
@@ -144,15 +157,6 @@ def _describe_template(member: Workload) -> Any:
     return [member.replicas, masked]
 
 
-def _list_mounted_config_maps(members: Sequence[Workload]) -> Iterator[str]:
-    """Yields the names of the ConfigMaps in volumes. The templates have the values of those in variables."""
-    for member in members:
-        for volume in _drop_token(member.pods[0]["spec"].get("volumes")):
-            for source in (volume.get("projected") or {}).get("sources") or [volume]:
-                if "configMap" in source:
-                    yield source["configMap"]["name"]
-
-
 def _list_containers(pod: Mapping[str, Any]) -> list[Any]:
     return [*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ())]
 
@@ -161,21 +165,17 @@ def _drop_token(volumes: Sequence[Mapping[str, Any]] | None) -> list[Mapping[str
     return [volume for volume in volumes or () if not volume["name"].startswith(_TOKEN_VOLUME)]
 
 
-def _read_config_maps(kube: Kube, subject: Subject, names: set[str]) -> dict[str, object]:
-    """Returns the masked content of each ConfigMap that the Scenario does not create itself."""
-    for manifest in subject.source.spec.get("systems") or ():
-        if manifest["kind"] == "ConfigMap":
-            names.discard(manifest["metadata"]["name"])
-    contents: dict[str, object] = {}
-    for name in names:
-        try:
-            found = kube.find(f"/api/v1/namespaces/{subject.namespace}/configmaps/{name}") or {}
-            contents[name] = mask_manifest({field: found.get(field) for field in ("data", "binaryData")})
-        except ApiError as error:
-            if error.http_status != 403:
-                raise
-            contents[name] = secrets.token_hex()  # What the user may not read may have changed.
-    return contents
+def _identify_object(kube: Kube, subject: Subject, plural: str, name: str) -> object:
+    """Returns a ConfigMap's masked content, or a Secret's version, which reveals nothing about it."""
+    try:
+        found = kube.find(f"/api/v1/namespaces/{subject.namespace}/{plural}/{name}") or {}
+    except ApiError as error:
+        if error.http_status != 403:
+            raise
+        return secrets.token_hex()  # What the user may not read may have changed.
+    if plural == "secrets":
+        return found and found["metadata"]["resourceVersion"]
+    return mask_manifest({field: found.get(field) for field in ("data", "binaryData")})
 
 
 def _compute_digest(part: object) -> str:

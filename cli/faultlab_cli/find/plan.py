@@ -65,7 +65,7 @@ def describe_plan(
     if not subject.is_created_per_run:
         if subject.start_afresh:
             yield "  If a fault leaves it broken, start it afresh, with empty volumes."
-        elif restartable := subject.list_restartable(rule):
+        elif restartable := subject.plan_repair(rule, links=())[0]:
             yield f"  If a fault leaves it broken, restart {join_names(restartable)} as needed."
         yield from _describe_permissions(rule)
     refused = [experiment.to_result() for experiment in experiments if experiment.refusal]

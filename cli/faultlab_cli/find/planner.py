@@ -174,7 +174,5 @@ def _list_for_store(subject: Subject, control: Observation | None) -> Iterator[E
 
 def _find_data_path(members: Sequence[Workload]) -> str | None:
     """Returns the folder with the members' data, or None unless all have the same single data volume."""
-    paths: set[str] = set()
-    for member in members:
-        paths.update(mount.path for mount in list_data_mounts(member))
+    paths = {mount.path for member in members for mount in list_data_mounts(member)}
     return paths.pop() if len(paths) == 1 else None

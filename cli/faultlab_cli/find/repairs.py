@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.text import join_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.find.experiments import Experiment
-from faultlab_cli.find.observations import Errors, Health, Observation
+from faultlab_cli.find.observations import Errors, Health, Observation, Traffic
 from faultlab_cli.find.results import Results
 from faultlab_cli.find.session import OutOfTime, Run, Runner, Session, Stopped
 from faultlab_cli.find.subject import Subject
@@ -39,6 +39,11 @@ class Repairs:
         """Why the latest health check did not pass."""
         self.data_loss: Observation | None = None
         """The health check of the latest `is_damaged` that proved lost or wrong data, if any."""
+
+    @property
+    def _links(self) -> Sequence[Traffic] | None:
+        """The links that the run without faults has measured, if it could."""
+        return self._session.control.traffic if self._session.control else None
 
     def doubt_health(self) -> None:
         """Makes the next `is_damaged` check a running subject, although its latest run has passed."""
@@ -144,7 +149,7 @@ class Repairs:
         """Restarts each Deployment once all that it calls is ready. Returns why it could not, if so."""
         if not names or self._subject.missing_consent_to_replace:
             return self._explain_refusal() or "it has no stateless Deployment that could be restarted"
-        links = (self._session.control.traffic if self._session.control else None) or ()
+        links = self._links or ()
         waiting = list(names)
         while True:
             blocked = {link.caller for link in links if link.callee in waiting}
@@ -160,8 +165,8 @@ class Repairs:
 
     def _explain_refusal(self) -> str:
         """Returns a clause on the restarts that might help but are not permitted; empty if there are none."""
-        subject = self._subject
-        reason = subject.missing_consent_to_replace or subject.explain_no_restart(self._session.data_rule)
+        _, refusal = self._subject.plan_repair(self._session.data_rule, self._links)
+        reason = self._subject.missing_consent_to_replace or refusal
         return reason and f"a repair is not permitted, because {reason}"
 
     def _check_after_restart(self, restarted: Sequence[str]) -> None:
@@ -208,8 +213,8 @@ class Repairs:
 
         A Deployment that is only called may be a store that the lab does not recognise.
         """
-        restartable = self._subject.list_restartable(self._session.data_rule)
-        if self._session.control is None or not self._session.control.traffic:
+        restartable, _ = self._subject.plan_repair(self._session.data_rule, self._links)
+        if not self._links:
             return restartable
-        suspects = {self._session.last_target, *(link.caller for link in self._session.control.traffic)}
+        suspects = {self._session.last_target, *(link.caller for link in self._links)}
         return [name for name in restartable if name in suspects]

@@ -108,14 +108,6 @@ class ServicePlanner:
         """Returns whether the workload has to fetch its work, as nothing calls it."""
         return workload is not self._subject.front and workload.name not in self._called
 
-    def _find_dependents(self, workload: Workload) -> list[Workload]:
-        """Returns the workloads that call this one, directly or through others."""
-        names = [workload.name]
-        for name in names:
-            callers = {link.caller for link in self._links if link.callee == name}
-            names += sorted(callers.difference(names))
-        return [self._by_name[name] for name in names[1:]]
-
     def _guess_traffic(self) -> list[Traffic]:
         """Returns the links that the workloads' settings name."""
         guessed = []
@@ -159,7 +151,7 @@ class ServicePlanner:
                     build_experiment(shape, name, name, replace(aim, percent=shape.percent)),
                     component=callee.name,
                     bounds=shape.bounds,
-                    dependents=self._find_dependents(caller),
+                    dependents=self._subject.find_dependents(caller, self._links),
                 )
         # A broker without a volume is not meant to keep its messages.
         keeps_messages = callee.may_be_broker and callee.has_volume
@@ -201,7 +193,7 @@ class ServicePlanner:
 
     def _build_on(self, workload: Workload, shape: Shape, aim: Aim, phrase: str | None = None) -> Experiment:
         """Returns the experiment that applies a shape to pods of the workload."""
-        dependents = self._find_dependents(workload)
+        dependents = self._subject.find_dependents(workload, self._links)
         return replace(
             build_experiment(shape, workload.name, phrase or workload.name, aim),
             component=workload.name,

@@ -9,10 +9,11 @@ from faultlab.contract.replacement import CONSENT_LABEL
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.discovery.data_safety import DataRule
-from faultlab_cli.discovery.harms import select_by_labels
+from faultlab_cli.discovery.harms import may_restart_in_outage
 from faultlab_cli.discovery.inventory import Inventory
 from faultlab_cli.discovery.service_ports import ServicePort
-from faultlab_cli.discovery.workloads import Workload
+from faultlab_cli.discovery.workloads import Workload, select_by_labels
+from faultlab_cli.find.observations import Traffic
 from faultlab_cli.find.source import Source, apply_options
 from faultlab_operator.runs.record import sends_requests
 
@@ -86,25 +87,31 @@ class Subject:
             allows_data_loss=allows_data_loss,
         )
 
-    def list_restartable(self, rule: DataRule) -> list[str]:
-        """Returns the names of the running Deployments that may be restarted to repair the system.
+    def find_dependents(self, workload: Workload, links: Sequence[Traffic] | None) -> list[Workload]:
+        """Returns the members that call the workload, directly or not. Without measured links, any may."""
+        if links is None:
+            return [member for member in self.members if member is not workload]
+        names = [workload.name]
+        for name in names:
+            names += {link.caller for link in links if link.callee == name}.difference(names)
+        return [member for member in self.members if member.name in names[1:]]
 
-        A restart is no remedy for a store, and a second pod may wait in vain for a volume.
+    def plan_repair(self, rule: DataRule, links: Sequence[Traffic] | None) -> tuple[list[str], str]:
+        """Returns the running Deployments that a repair may restart, and why it may not restart the others.
+
+        A restart is no remedy for a store, and a second pod may wait in vain for a volume. It is an outage
+        for the callers, whose liveness probes may fail.
         """
-        return [
-            member.name
-            for member in self.members
-            if member.kind == "Deployment"
-            and member.rolls
-            and member.is_running
-            and not (member.store or (member.has_volume and not (self.is_copy and member.recreates)))
-            and rule.may_restart(member)
-        ]
-
-    def explain_no_restart(self, rule: DataRule) -> str:
-        """Returns why `list_restartable` leaves out Deployments, with the option to add; empty if none."""
-        candidates = self.list_restartable(replace(rule, allows_data_loss=True, protected=()))
-        return rule.explain_refusal(member for member in self.members if member.name in candidates)
+        permitted = []
+        at_risk: list[Workload] = []
+        for member in self.members:
+            has_data = member.store or (member.has_volume and not (self.is_copy and member.recreates))
+            if member.kind == "Deployment" and member.rolls and member.is_running and not has_data:
+                restarted = [member, *filter(may_restart_in_outage, self.find_dependents(member, links))]
+                at_risk += restarted
+                if all(map(rule.may_restart, restarted)):
+                    permitted.append(member.name)
+        return permitted, rule.explain_refusal(at_risk)
 
     @property
     def load(self) -> Document:

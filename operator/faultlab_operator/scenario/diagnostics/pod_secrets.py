@@ -23,13 +23,15 @@ class PodSecrets:
 
     def covers(self, pod: Object) -> bool:
         """Returns whether `values` has every Secret of the pod."""
-        return all((pod["metadata"]["uid"], name) in self._read for name, _ in _find_references(pod["spec"]))
+        return all(
+            (pod["metadata"]["uid"], name) in self._read for name, _ in find_secret_references(pod["spec"])
+        )
 
     async def fetch(self, pods: Iterable[Object]) -> None:
         """Reads the Secrets of the pods that are not covered yet, each once. Raises Unavailable."""
         users: dict[str, list[tuple[str, bool]]] = {}
         for pod in pods:
-            for name, is_optional in _find_references(pod["spec"]):
+            for name, is_optional in find_secret_references(pod["spec"]):
                 if (pod["metadata"]["uid"], name) not in self._read:
                     users.setdefault(name, []).append((pod["metadata"]["uid"], is_optional))
         for name, uses in users.items():
@@ -48,18 +50,18 @@ class PodSecrets:
         return True
 
 
-def _find_references(node: Any) -> Iterator[tuple[str, bool]]:
+def find_secret_references(node: Any) -> Iterator[tuple[str, bool]]:
     """Yields the name of each Secret in a pod's spec, and whether it is optional.
 
     Containers of every kind, and volumes of every kind, name a Secret by the same three fields.
     """
     if isinstance(node, list):
         for element in node:
-            yield from _find_references(element)
+            yield from find_secret_references(element)
     elif isinstance(node, dict):
         for field, value in node.items():
             if field in ("secret", "secretRef", "secretKeyRef") and isinstance(value, dict):
                 if name := value.get("name") or value.get("secretName"):
                     yield name, bool(value.get("optional"))
             else:
-                yield from _find_references(value)
+                yield from find_secret_references(value)

@@ -282,7 +282,7 @@ def test_pods_are_replaced_in_the_ways_that_their_controller_allows() -> None:
         pod(f"web-1-{n}", "app=web rollouts-pod-template-hash=1", "ReplicaSet/web-1", WEB) for n in "ab"
     ]
     assert replacements(workload("web", "app=web", WEB)) == "restart-web"
-    assert replacements(workload("web", "app=web", WEB), budget) == "restart-web evict-web"
+    assert replacements(workload("web", "app=web", WEB), budget) == "restart-web"
     assert replacements(workload("web", "app=web", WEB, replicas=2)) == "restart-web evict-web"
     assert replacements(workload("web", "app=web", WEB, updateStrategy={"type": "OnDelete"})) == ""
     assert replacements(workload("web", "app=web", WEB, kind="Deployment", paused=True)) == ""
@@ -290,6 +290,7 @@ def test_pods_are_replaced_in_the_ways_that_their_controller_allows() -> None:
     assert replacements(*rollout) == "delete-web evict-web"
     assert replacements(pod("web", "app=web", "", WEB)) == ""
     evict = proposed(*rollout, service("web", "app=web", 8080))["evict-web"]
+    assert evict["expect"][0]["atMost"] == "0"
     assert fault_of(evict)["target"] == {"labels": {"app": "web"}}
 
 
@@ -333,34 +334,6 @@ def test_a_database_is_replaced_only_if_its_data_outlast_the_pod() -> None:
         {"name": "db", "persistentVolumeClaim": {"claimName": "db"}}
     ]
     assert "restart-db" in proposed(*web, *database)
-
-
-@pytest.mark.parametrize(
-    ("millicores", "starved"),
-    [
-        ({"stock": 300}, "stock"),
-        ({"prices": 300, "bystander": 900}, "prices"),
-        ({"bystander": 900}, "web"),
-        ({"stock": 300, "prices": 300}, "web"),
-        ({"stock": 300, "ads": 300}, "web"),
-        ({"ads": 300}, "web"),
-    ],
-)
-def test_a_backend_is_starved_only_if_requests_reach_it_and_it_stands_out(
-    millicores: dict[str, int], starved: str
-) -> None:
-    apps = {
-        "web": app("web", A_HOST="stock", B_HOST="ads"),
-        "stock": app("stock", A_HOST="prices"),
-        **{name: app(name) for name in ("prices", "ads", "bystander")},
-    }
-    objects = []
-    for name, manifests in apps.items():
-        main_of(manifests)["resources"] = {"requests": {"cpu": f"{millicores.get(name, 100)}m"}}
-        objects += manifests
-    assert [name for name in proposed(*objects, optional=("ads",)) if name.startswith("starve-")] == [
-        f"starve-{starved}"
-    ]
 
 
 def test_strimzis_brokers_are_found_by_their_pods() -> None:

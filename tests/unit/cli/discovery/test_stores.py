@@ -198,14 +198,6 @@ def test_a_service_with_a_cache_and_a_proxy_beside_it_is_hit_in_its_own_containe
     }
 
 
-def test_the_workload_to_starve_is_chosen_by_the_cpu_of_the_container_that_serves() -> None:
-    greedy = {**PROXY, "resources": {"requests": {"cpu": "4"}}}
-    api = {**container("api", "api:1"), "resources": {"limits": {"cpu": "1"}}}
-    web = workload("web", "app=web", greedy, container("shop", "shop:1", port=8080, API_HOST="api"))
-    services = service("web", "app=web", 8080), service("api", "app=api", 9000)
-    assert "starve-api" in proposed(web, workload("api", "app=api", api), *services)
-
-
 def script(name: str, text: str, image: str = "redis:7.2") -> Object:
     return {"name": name, "image": image, "command": ["/bin/sh", "-ec", text]}
 

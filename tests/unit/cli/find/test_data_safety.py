@@ -26,11 +26,11 @@ NOTHING, KILL, RESTART, ALL = "pause", "kill pause", "kill pause replace", "cloc
 """What a workload may get, besides a rollout, which goes with `replace`."""
 
 
-def deploy(main, volumes=None, *sidecars, name="it", kind="Deployment"):
+def deploy(main, volumes=None, *sidecars, name="it", kind="Deployment", **fields):
     """Returns a workload, its pod and its Service. `volumes` are those of the main container, by path."""
     volumes = volumes or {}
     mounts = [{"name": f"v{index}", "mountPath": path} for index, path in enumerate(volumes)]
-    manifest = workload(name, f"app={name}", {**main, "volumeMounts": mounts}, *sidecars, kind=kind)
+    manifest = workload(name, f"app={name}", {**main, "volumeMounts": mounts}, *sidecars, kind=kind, **fields)
     spec = manifest["spec"]["template"]["spec"]
     spec["volumes"] = [{"name": f"v{index}", **volume} for index, volume in enumerate(volumes.values())]
     running = pod(f"{name}-1", f"app={name}", f"{kind}/{name}") | {"spec": spec}
@@ -77,7 +77,7 @@ def test_no_manifest_is_evidence_that_a_restart_is_safe(objects):
     assert (list_permitted(subject), list_permitted(subject, target="front")) == (NOTHING, NOTHING)
     on_link = list_permitted(subject, target="front → it").split()
     assert ("partition" in on_link, "reset" in on_link, "coldStart" in on_link) == (True, True, False)
-    assert subject.list_restartable(subject.build_data_rule()) == []
+    assert subject.plan_repair(subject.build_data_rule(), ())[0] == []
 
 
 COPY = {"is_copy": True, "start_afresh": lambda _: None}
@@ -148,6 +148,52 @@ def test_a_store_with_a_liveness_probe_is_never_paused_but_its_callers_lose_it(a
     permitted = {(planned.shape.name, planned.target) for planned in experiments if not planned.refusal}
     assert ("partition", "front → it") in permitted
     assert (("pause", "it") in permitted, ("longOutage", "it") in permitted) == (False, is_cut_off)
+
+
+def list_allowed(subject, *links):
+    control = replace(PASS, traffic=[Traffic(caller, callee, 6379, 1) for caller, callee in links])
+    experiments = list_experiments(subject, control, allows_data_loss=False)
+    return {(planned.shape.name, planned.target) for planned in experiments if not planned.refusal}
+
+
+@pytest.mark.parametrize(
+    "objects",
+    [
+        deploy(AOF, replicas=3),
+        deploy(WEB, kind="StatefulSet", replicas=3),
+        [*deploy(AOF), *deploy(AOF, name="standby")],
+    ],
+)
+def test_a_replicated_store_loses_its_clients_without_permission_but_never_a_member(objects):
+    subject = build_subject(objects)
+    allowed = list_allowed(subject, ("front", "it"))
+    assert ("partition", "front → it") in allowed
+    assert {target for _, target in allowed} == {"front", "front → it"}
+    assert ("pause", "it") in list_allowed(replace(subject, disposable=["it"]), ("front", "it"))
+
+
+def test_a_store_through_which_another_elects_its_primary_needs_the_others_permission():
+    objects = [*deploy(POSTGRES, replicas=2), *deploy(container("etcd", "etcd:3", port=2379), name="etcd")]
+    subject = build_subject(objects, disposable=["etcd"])
+    links = ("front", "it"), ("it", "etcd")
+    assert {target for _, target in list_allowed(subject, *links)} == {"front", "front → it"}
+    allowed = list_allowed(replace(subject, disposable=["it"]), *links)
+    assert {("pause", "etcd"), ("partition", "it → etcd")} <= allowed
+
+
+def test_a_search_on_a_replicated_store_cuts_off_no_member_without_permission():
+    existing = inventory(*deploy(AOF, kind="StatefulSet", replicas=3))
+    subject = replace(make_store(is_created_per_run=False), existing=existing, members=existing.workloads)
+    refusals = {planned.refusal for planned in list_experiments(subject, PASS, allows_data_loss=False)}
+    assert "" not in refusals
+    assert any("failover" in refusal and refusal.endswith("--disposable it") for refusal in refusals)
+
+
+@pytest.mark.parametrize(("links", "restarted"), [(CONTROL.traffic, []), (None, []), ([], ["it"])])
+def test_no_repair_takes_a_dependency_from_a_caller_whose_liveness_probe_may_fail(links, restarted):
+    subject = build_subject(deploy(WEB), front=WEB | LIVENESS, disposable=["it"])
+    permitted, refusal = subject.plan_repair(subject.build_data_rule(), links)
+    assert (permitted, refusal.rpartition(": add ")[2]) == (restarted, "--disposable front")
 
 
 def test_a_disposable_worker_is_killed_while_it_is_busy():
@@ -243,8 +289,8 @@ def test_a_deployment_that_an_operator_owns_is_neither_rolled_out_nor_repaired()
     experiments = list_experiments(subject, CONTROL, allows_data_loss=True)
     (refused,) = (planned for planned in experiments if planned.refusal)
     assert (refused.shape.name, refused.target, "Keycloak" in refused.refusal) == ("rollout", "it", True)
-    assert subject.list_restartable(subject.build_data_rule(allows_data_loss=True)) == ["front"]
-    assert subject.explain_no_restart(subject.build_data_rule()).endswith("add --disposable front")
+    assert subject.plan_repair(subject.build_data_rule(allows_data_loss=True), ())[0] == ["front"]
+    assert subject.plan_repair(subject.build_data_rule(), ())[1].endswith("add --disposable front")
 
 
 @pytest.fixture
@@ -323,7 +369,7 @@ def test_many_protected_dependencies_all_get_a_fault_before_a_long_outage_is_rep
     names = [f"store{index}" for index in range(12)]
     objects = []
     for name in names:
-        objects += deploy(AOF, name=name)
+        objects += deploy(WEB, name=name)
     control = replace(PASS, traffic=[Traffic("front", name, 6379, 1) for name in names])
     experiments = list_experiments(build_subject(objects), control, allows_data_loss=False)
     _, second, *_ = (index for index, planned in enumerate(experiments) if planned.shape.name == "longOutage")

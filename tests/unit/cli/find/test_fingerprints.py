@@ -89,6 +89,18 @@ def test_a_config_map_that_has_changed_or_cannot_be_read_counts() -> None:
     assert compute(web, read=refuse) != compute(web, read=refuse)
 
 
+def test_a_secret_counts_by_its_version_and_never_by_its_content() -> None:
+    web = make_deployment(envFrom=[{"secretRef": {"name": "settings"}}])
+
+    def with_secret(version: str, value: str) -> dict:
+        secret = {"metadata": {"resourceVersion": version}, "data": {"MODE": value}}
+        return compute(web, read=lambda path: secret if path.endswith("/secrets/settings") else None)
+
+    assert list_changes(with_secret("1", "a"), with_secret("2", "a")) == ["Secrets"]
+    assert with_secret("1", "a") == with_secret("1", "b")
+    assert "Secrets" not in compute(make_deployment())
+
+
 def test_the_successor_of_an_operators_pod_is_the_same_workload() -> None:
     assert compute(make_pod("first")) == compute(make_pod("second"))
 

@@ -50,9 +50,8 @@ def test_the_summary_lists_failing_endpoints_and_proposes_the_option_only_for_th
     lab = Lab(tmp_path, lambda _: replace(PASS, failed_endpoints=["GET /products"]))
     lines = [note for note in lab.search(make_shop(), budget_s=900).notes if note.startswith("While")]
     assert lines == [
-        "While web → database failed, so did GET /products.",
-        "While web → cache failed, so did GET /products. If database can serve these reads, that is a bug: "
-        "add --optional cache.",
+        "While web → database failed, so did GET /products. If that is a bug, add --optional database.",
+        "While web → cache failed, so did GET /products. If that is a bug, add --optional cache.",
     ]
 
 

@@ -390,7 +390,7 @@ def test_a_protected_workload_is_neither_killed_nor_replaced_nor_reset():
         "longOutage",
         "pause",
     ]
-    assert subject.list_restartable(subject.build_data_rule()) == ["web"]
+    assert subject.plan_repair(subject.build_data_rule(), ())[0] == ["web"]
 
 
 def test_the_pause_of_an_only_member_needs_few_operations_because_all_clients_wait(tmp_path):
