@@ -1936,7 +1936,8 @@ spec:
                 type: array
                 description: 'What must hold for a Pass. Required, except for your own client, whose workload
                   has default checks, and for a service: by default at most 5% of its requests may fail
-                  during the faults and rollouts, and it must recover within 10s.'
+                  during the faults, none if they only replace pods gracefully, and it must recover within
+                  10s.'
               alternatives:
                 items:
                   description: 'A variant of the scenario. A verdict recommends it for the anomalies that

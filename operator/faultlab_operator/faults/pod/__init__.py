@@ -3,13 +3,15 @@
 from typing import Final
 
 from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
+from faultlab.contract.run import FaultRecord
 from faultlab_operator.faults.contract import ApiFault, FaultKind, Verb
-from faultlab_operator.faults.pod.doubts import NO_POD_EVICTED, find_untested_doubt
+from faultlab_operator.faults.pod import doubts
 from faultlab_operator.faults.pod.removal import find_successors, step
 from faultlab_operator.faults.pod.resource import PodFault
 from faultlab_operator.faults.pod.workloads import find_workloads
 from faultlab_operator.faults.roles import choose_targets
 from faultlab_operator.faults.verdict_hooks import VerdictHooks
+from faultlab_operator.runs.doubt import Reason
 
 _MAX_TARGETS: Final = 250
 """The maximum number of targets, which is the size of the largest system."""
@@ -41,6 +43,13 @@ def _list_ended_containers(fault: PodFault) -> frozenset[str]:
     return frozenset(container.id for container in fault.status.containers if container.pod not in protected)
 
 
+def _find_untested_doubt(fault: FaultRecord) -> Reason | None:
+    """Returns a reason if the fault's evictions were refused, and it removed no pod."""
+    if fault.replacement and fault.replacement.refused and not fault.replacement.removed:
+        return doubts.NO_POD_EVICTED.make_reason(fault=fault.name)
+    return None
+
+
 FAULT: Final[FaultKind[PodFault]] = FaultKind(
     resource=PodFault,
     verb=_VERBS["delete"],
@@ -61,5 +70,5 @@ FAULT: Final[FaultKind[PodFault]] = FaultKind(
         find_successors=find_successors,
     ),
     replaces=lambda fault: fault.status.replacement,
-    verdict_hooks=VerdictHooks(doubts=(NO_POD_EVICTED,), find_untested_doubt=find_untested_doubt),
+    verdict_hooks=VerdictHooks(doubts=(doubts.NO_POD_EVICTED,), find_untested_doubt=_find_untested_doubt),
 )

@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab_operator.faults.http import doubts as http_doubts
+from faultlab_operator.faults.pod import doubts as pod_doubts
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubt_registry import DOUBTS
 
@@ -22,7 +23,10 @@ SOUND, BROKEN = (lambda *_: OK), between(BEGINS, HEALED, REFUSED)
 def test_every_doubt_is_found_somewhere_and_always_with_the_facts_of_its_words():
     """Rare doubts would otherwise fail only when a user's run has them."""
     found = set()
-    package, declared = ROOT / "operator/faultlab_operator", vars(doubts) | vars(http_doubts)
+    package, declared = (
+        ROOT / "operator/faultlab_operator",
+        vars(doubts) | vars(http_doubts) | vars(pod_doubts),
+    )
     for file in (*package.glob("judge/**/*.py"), *package.glob("faults/**/*.py")):
         for call in ast.walk(ast.parse(file.read_text())):
             match call:
