@@ -37,7 +37,6 @@ MAX_REDELIVERY_S: Final = 300
 Locust file, from which on the audit counts such a job as lost."""
 _LASTING_DOUBTS: Final = frozenset(
     {
-        "notInjected",
         "noRequestAffected",
         "noPacketMatched",
         "idleTarget",
@@ -342,7 +341,7 @@ class Examiner:
             result.suspicion = None
             self._learn(run)
             return
-        is_unsuitable = not _LASTING_DOUBTS.isdisjoint(observation.doubts)
+        is_unsuitable = observation.lacks_workers or not _LASTING_DOUBTS.isdisjoint(observation.doubts)
         result.suitable = observation.shows_damage or not is_unsuitable
         # Without its fault, a run's further reasons only say that nothing could be measured.
         result.reason = "; ".join(observation.reasons[: 1 if "notInjected" in observation.doubts else None])

@@ -172,6 +172,8 @@ class Observation:
     """The checks that were broken, but for which something else than the fault may be to blame."""
     open_checks: Sequence[CheckRecord] = ()
     """The checks that could not be measured, if nothing else made the run Inconclusive."""
+    lacks_workers: bool = False
+    """Whether a fault was refused because the program has no worker process that it could kill."""
     is_down: bool = False
     """Whether the system's pods never became ready, or most operations failed on a machine that kept up."""
     ends_failing: bool = False
@@ -264,6 +266,7 @@ def observe(
             if check.result != "pass" and (check.evidence is not None or check.unsettled)
         ],
         open_checks=_list_open_checks(verdict),
+        lacks_workers=any(fault.refusal == "NoChildProcess" for fault in record.faults),
         is_down=_is_down(run, verdict),
         ends_failing=ends_failing,
         ends_logged_out=ends_failing and last.counts.keys() <= {"status 401", "status 403"},

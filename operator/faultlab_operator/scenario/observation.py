@@ -217,6 +217,7 @@ def _build_record(fault: FaultResource) -> FaultRecord:
         degraded_edges=status.degraded,
         message=status.message or "",
         does=status.condition("Selected").message if status.is_true("Selected") else "",
+        refusal=status.condition("Selected").reason if status.is_false("Selected") else "",
         began_at=status.began_at,
         onsets={onset.name: onset.began_at for onset in status.onsets},
         when=getattr(fault.spec, "when", None) or "",

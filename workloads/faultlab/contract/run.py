@@ -199,6 +199,8 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     """The requests that an HttpFault met. None if no relay reported."""
     members: tuple[str, ...] = ()
     """The selected members that existed during a partition. Empty in runs of earlier releases."""
+    refusal: str = ""
+    """The reason for which no target was chosen, such as `NoChildProcess`. Empty in earlier releases."""
 
     @property
     def onset(self) -> str | None:

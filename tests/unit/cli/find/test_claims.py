@@ -116,8 +116,10 @@ STARVED = CheckRecord("amplification", "unknown", 0, 0, check="amplification")
     [
         (None, ALL_BUSY, PASS, None),
         (None, ALL_BUSY, replace(INCONCLUSIVE, doubts=["idleTarget"]), None),
+        (None, ALL_BUSY, replace(INCONCLUSIVE, doubts=["notInjected"], lacks_workers=True), None),
         (50, ALL_BUSY, PASS, "incomplete"),
         (None, ALL_BUSY, INCONCLUSIVE, "incomplete"),
+        (None, ALL_BUSY, replace(INCONCLUSIVE, doubts=["notInjected"]), "incomplete"),
         (None, ALL_BUSY, replace(INCONCLUSIVE, doubts=["writesNotFollowed"]), "incomplete"),
         (None, ALL_BUSY, replace(INCONCLUSIVE, open_checks=[STARVED]), "incomplete"),
         (None, PASS, PASS, "incomplete"),

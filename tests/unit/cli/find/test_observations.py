@@ -11,7 +11,9 @@ from faultlab.contract.users import KEEP_ALIVE_RACE
 from faultlab_cli.find.observations import Growth, Traffic, observe
 from faultlab_cli.find.planner import list_experiments
 from faultlab_cli.find.trials import TrialBuilder
+from faultlab_operator.faults.process.resource import ProcessFault
 from faultlab_operator.runs.resource_usage import Resource
+from faultlab_operator.scenario.observation import observe_fault
 
 from tests.unit.cli.find.fakes import PASS, make_shop
 from tests.unit.operator.judge.sample import MS, S
@@ -140,6 +142,19 @@ def test_errors_are_counted_by_period_and_for_the_check_that_they_broke(tmp_path
     ]
     assert 0 < counts[0] < counts[1] < counts[2]
     assert broken.requests > 2 * counts[1], "the requests to the other endpoints count too"
+
+
+@pytest.mark.parametrize(("reason", "lacks_workers"), [("NoChildProcess", True), ("NodeCannot", False)])
+def test_only_one_refusal_shows_that_a_program_has_no_workers(tmp_path, reason, lacks_workers):
+    sample = service_run(between(0, 0, UNAVAILABLE), BOUNDS)
+    began = sample.record.started_at
+    refused = {"type": "Selected", "status": "False", "reason": reason, "lastTransitionTime": began}
+    spec = {"target": {"role": "any"}, "action": "killChild", "duration": "5s"}
+    metadata = {"name": "kill", "namespace": "shop", "uid": "1"}
+    status = {"conditions": [refused | {"message": "refused"}]}
+    fault = ProcessFault.parse({"metadata": metadata, "spec": spec, "status": status})
+    sample.change(faults=(observe_fault(fault).record,))
+    assert observe(judged(sample, tmp_path), tmp_path, 30).lacks_workers == lacks_workers
 
 
 def test_an_endpoint_that_answered_429_is_rate_limited(tmp_path):

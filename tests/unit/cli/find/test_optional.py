@@ -65,7 +65,11 @@ def test_a_token_may_expire_while_a_clock_is_moved(tmp_path: Path) -> None:
 
 def test_a_program_without_workers_costs_one_run_and_no_health_check(tmp_path: Path) -> None:
     refused = replace(
-        INCONCLUSIVE, doubts=["notInjected"], reasons=["no workers", "more"], has_recovered=False
+        INCONCLUSIVE,
+        doubts=["notInjected"],
+        lacks_workers=True,
+        reasons=["no workers", "more"],
+        has_recovered=False,
     )
     lab = Lab(tmp_path, lambda spec: refused if has_fault(spec, "killChild") else PASS)
     results = lab.search(make_shop(), budget_s=900)

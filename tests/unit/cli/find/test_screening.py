@@ -314,7 +314,7 @@ def test_a_fault_that_was_refused_needs_no_health_check(tmp_path):
     refused = replace(INCONCLUSIVE, doubts=["notInjected"], has_recovered=False)
     lab = Lab(tmp_path, lambda spec: refused if resets_database(spec) else PASS)
     lab.search(make_shop(), 100)
-    assert lab.labels[:4] == ["control", "reset", "reset", "kill"]
+    assert lab.labels[:5] == ["control", "reset", "reset", "reset", "kill"]
 
 
 @pytest.mark.slow
