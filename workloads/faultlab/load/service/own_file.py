@@ -92,10 +92,9 @@ def import_globals(source: UserCode, python_path: str) -> dict[str, Any]:
     file = source.file
     folders = [str(file.parent), ".", *python_path.split(":")]
     sys.path[:0] = [os.path.abspath(folder) for folder in folders if folder]
+    # Another Locust file may have imported it, and its listeners must not be added twice.
     for module in list(sys.modules.values()):
-        if getattr(module, "__dict__", {}).get("__file__") == str(
-            file
-        ):  # Another Locust file has imported it.
+        if getattr(module, "__dict__", {}).get("__file__") == str(file):
             return vars(module)
     # A file such as locust.py or faultlab.py must not replace a module that the load itself uses.
     name = "locustfile" if file.stem in sys.modules else file.stem
