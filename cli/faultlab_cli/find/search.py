@@ -206,7 +206,7 @@ class Search:
             if result.outcome == "notTried":
                 self._examiner.examine(experiment)
                 # A fast failure may be all that a link gets, and its later faults build on it.
-                is_open = result.outcome == "inconclusive" and not (result.is_decided or result.suspicion)
+                is_open = result.run and not (result.is_decided or result.suspicion or result.open_checks)
                 if is_open and experiment.shape.symptom == "errors":
                     self._examiner.examine(experiment)
             if experiment.shape is WRITTEN:
