@@ -247,7 +247,7 @@ class ContainerRunner:
         """Returns whether the pod or its StatefulSet allows another version than the image's tag."""
         pod = self._pod_context.pod
         owners = [
-            self._pod_context.lookup("statefulsets", owner["name"])
+            self._pod_context.lookup("statefulsets.apps", owner["name"])
             for owner in pod["metadata"].get("ownerReferences") or ()
             if owner["kind"] == "StatefulSet"
         ]
