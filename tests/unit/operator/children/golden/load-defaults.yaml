@@ -56,9 +56,9 @@ data:
       },
       "mix": {
         "read": 50,
-        "write": 50,
+        "write": 0,
         "cas": 0,
-        "append": 0,
+        "append": 50,
         "incr": 0,
         "propose": 0,
         "delete": 0,
