@@ -10,6 +10,7 @@ from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.ports import CLIENT_PORT
 from faultlab_cli.cluster.kube import Document, Kube
 from faultlab_cli.errors import CliError
+from faultlab_kube.objects import get_labels
 
 _SERVER: Final = "server"
 """The container in which a member's pod runs a public image, with that server's own protocol."""
@@ -167,7 +168,7 @@ def _parse_system(kind: str, manifest: Document) -> object:
 
 def _get_system_kind(pod: Document) -> str:
     """Returns the kind of the pod's system from its label, or the string "None" without the label."""
-    return str((pod["metadata"].get("labels") or {}).get(SYSTEM_KIND))
+    return str(get_labels(pod).get(SYSTEM_KIND))
 
 
 def _serves_clients(pod: Document) -> bool:

@@ -16,6 +16,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import IDENTITY_FIELDS, check_fields, read_manifests
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_kube import parsing, wire
+from faultlab_kube.objects import get_status
 from faultlab_pytest.errors import FaultlabError, WaitFailed, translate_errors
 from faultlab_pytest.readiness import has_condition, is_ready
 
@@ -283,7 +284,7 @@ def _describe_state(name: str, obj: Document | None) -> str:
     """Returns an object's finalizers and status as YAML, or a sentence if there is nothing to show."""
     if obj is None:
         return f"{name} does not exist."
-    status = dict(obj.get("status") or {})
+    status = dict(get_status(obj))
     if isinstance(status.get("conditions"), list):
         lines = []
         for condition in status["conditions"]:

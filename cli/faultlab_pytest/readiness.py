@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from faultlab_kube.objects import get_status
+
 Document = dict[str, Any]
 
 
@@ -15,7 +17,7 @@ def has_condition(obj: Document, condition: str) -> bool:
         str(entry.get("type")).lower() == name
         and str(entry.get("status")).lower() == (wanted_status or "true")
         and _is_current(obj, entry)
-        for entry in (obj.get("status") or {}).get("conditions") or ()
+        for entry in get_status(obj).get("conditions") or ()
     )
 
 
@@ -25,7 +27,7 @@ def is_ready(obj: Document) -> bool:
     Workloads must be rolled out, Jobs complete, and CRDs established. Built-in kinds that run nothing only
     need to exist. Every other kind needs the condition Ready.
     """
-    status = obj.get("status") or {}
+    status = get_status(obj)
     if "deletionTimestamp" in obj["metadata"] or not _is_current(obj):
         return False
     match obj["apiVersion"].rpartition("/")[0], obj["kind"]:
@@ -63,7 +65,7 @@ def _is_current(obj: Document, condition: Document | None = None) -> bool:
 
     As for kubectl, a condition that names no generation is as old as the status.
     """
-    status_generation = (obj.get("status") or {}).get("observedGeneration")
+    status_generation = get_status(obj).get("observedGeneration")
     observed = str(
         (condition or {}).get("observedGeneration", status_generation)
     )  # Some operators write a string.

@@ -1,4 +1,4 @@
 """Finds the Kubernetes API server and its credentials, in the same way for the command line and the operator.
 
-Only `remote` imports an HTTP client, so small commands start fast.
+`objects` reads the server's objects. Only `remote` imports an HTTP client, so small commands start fast.
 """

@@ -27,6 +27,7 @@ from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import SCENARIOS_PATH
 from faultlab_cli.terminal.browser import can_open_browser
 from faultlab_cli.terminal.documents import Output, print_document
+from faultlab_kube.objects import get_status
 from faultlab_operator.common.formatting import format_bytes, format_failover
 
 SHORT_UID_LENGTH = 8
@@ -155,7 +156,7 @@ def find_report_url(kube: Kube, namespace: str, name: str, uid: str) -> str | No
     with contextlib.suppress(CliError):
         scenario = kube.find(f"{SCENARIOS_PATH.format(namespace=namespace)}/{name}") or {}
         if scenario.get("metadata", {}).get("uid") == uid:
-            return (scenario.get("status") or {}).get("reportURL")
+            return get_status(scenario).get("reportURL")
     return None
 
 

@@ -21,6 +21,7 @@ from faultlab_cli.cluster.refusals import INSTALL_ADVICE
 from faultlab_cli.cluster.remote import Forwarder, build_api_server
 from faultlab_cli.errors import CliError
 from faultlab_cli.witness.manifests import API_VERSION, Selector
+from faultlab_kube.objects import get_annotations, get_labels
 from faultlab_kube.remote.client import PodName
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodLocation, get_addresses, locate_container, locate_network
@@ -46,8 +47,8 @@ def locate(pod: Document, container: str | None = None) -> PodLocation:
 
 def _meets_other_criteria(pod: Document, selector: Selector) -> bool:
     """Returns whether the pod has the label expressions, annotations and phase that the selector asks for."""
-    labels = pod["metadata"].get("labels") or {}
-    annotations = pod["metadata"].get("annotations") or {}
+    labels = get_labels(pod)
+    annotations = get_annotations(pod)
     phases = selector.pod_phase_selectors or ("Pending", "Running")
     return (
         all(expression.matches(labels) for expression in selector.expression_selectors)
@@ -214,7 +215,7 @@ class WitnessCluster(ExitStack):
         namespace_object = self._kube.find(self._kube.find_resource("namespaces").build_path(None, namespace))
         if namespace_object is None:
             raise CliError(f"there is no namespace {namespace}")
-        if (namespace_object["metadata"].get("labels") or {}).get(CHAOS) != "enabled":
+        if get_labels(namespace_object).get(CHAOS) != "enabled":
             raise CliError(
                 f"measuring sends traffic from pods and traces their processes, which namespace {namespace} "
                 f"does not allow: `{self._kube.kubectl} label namespace {namespace} {CHAOS}=enabled`"

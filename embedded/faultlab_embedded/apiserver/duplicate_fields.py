@@ -7,6 +7,8 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
+from faultlab_kube.objects import join_path
+
 
 class _Fields(dict[str, Any]):
     """A decoded JSON object that remembers which of its keys occurred more than once."""
@@ -40,9 +42,9 @@ def _iter_duplicate_paths(value: Any, path: str) -> Iterator[str]:
     """Yields the path of each duplicate field in a decoded value, such as "spec.ports[0].name"."""
     if isinstance(value, _Fields):
         for name in value.duplicates:
-            yield f"{path}.{name}" if path else name
+            yield join_path(path, name)
         for name, inner in value.items():
-            yield from _iter_duplicate_paths(inner, f"{path}.{name}" if path else name)
+            yield from _iter_duplicate_paths(inner, join_path(path, name))
     elif isinstance(value, list):
         for index, inner in enumerate(value):
             yield from _iter_duplicate_paths(inner, f"{path}[{index}]")

@@ -19,6 +19,7 @@ from faultlab_embedded.controllers.runtime import (
 )
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.store.selectors import compile_label_selector
+from faultlab_kube.objects import get_labels
 
 Object = Mapping[str, Any]
 
@@ -70,7 +71,7 @@ def map_to_owner_or_adopters(
     def map_to_keys(event: str, obj: Object) -> Iterable[Key]:
         if get_controller_of(obj) is not None or event == "DELETED":
             return map_to_owner(event, obj)
-        labels = obj["metadata"].get("labels") or {}
+        labels = get_labels(obj)
         candidates = registry.list(resource, obj["metadata"]["namespace"])
         adopters: list[Key] = []
         for candidate in candidates:

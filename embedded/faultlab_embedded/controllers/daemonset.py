@@ -10,6 +10,7 @@ from faultlab_embedded.controllers.runtime import Key, Source, map_to_self
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_labels
 
 Object = Mapping[str, Any]
 RESOURCE = "daemonsets.apps"
@@ -119,4 +120,4 @@ _REQUIRED_STATUS_FIELDS = (
 
 def _get_revision_hash(pod: Object) -> str:
     """Returns the value of the pod's revision hash label, or an empty string if it has none."""
-    return str((pod["metadata"].get("labels") or {}).get(revisions.HASH_LABEL, ""))
+    return str(get_labels(pod).get(revisions.HASH_LABEL, ""))

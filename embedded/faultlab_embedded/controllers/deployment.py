@@ -18,6 +18,7 @@ from faultlab_embedded.controllers.runtime import (
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_annotations, get_status
 
 Object = Mapping[str, Any]
 RESOURCE = "deployments.apps"
@@ -233,7 +234,7 @@ class DeploymentReconciler:
         idle = [
             replica_set
             for replica_set in old
-            if not _get_replicas(replica_set) and not (replica_set.get("status") or {}).get("replicas")
+            if not _get_replicas(replica_set) and not get_status(replica_set).get("replicas")
         ]
         for replica_set in sorted(idle, key=_get_revision)[: max(0, len(idle) - limit)]:
             meta = replica_set["metadata"]
@@ -278,7 +279,7 @@ def _is_current(replica_set: Object, deployment: Object) -> bool:
 
 def _sum_status_field(sets: Sequence[Object], field: str) -> int:
     """Returns the sum of one status field over the ReplicaSets. A missing field counts as 0."""
-    return sum(int((replica_set.get("status") or {}).get(field) or 0) for replica_set in sets)
+    return sum(int(get_status(replica_set).get(field) or 0) for replica_set in sets)
 
 
 def _seconds_to_progress_deadline(obj: Object, progressing: Object) -> float | None:
@@ -299,7 +300,7 @@ def _has_progressed(before: Object, counts: Mapping[str, int]) -> bool:
 
 def _build_conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Object]) -> list[dict[str, Any]]:
     """Returns the conditions Available and Progressing. `new` has the template's ReplicaSet, if any."""
-    status = obj.get("status") or {}
+    status = get_status(obj)
     before = {condition["type"]: condition for condition in status.get("conditions") or ()}
     last = before.get("Progressing", {})
     subject = (
@@ -411,14 +412,12 @@ def _count_available(replica_set: Object) -> int:
 
     Just after a scale-down, the status still counts pods that are about to be deleted.
     """
-    return min(
-        _get_replicas(replica_set), int((replica_set.get("status") or {}).get("availableReplicas") or 0)
-    )
+    return min(_get_replicas(replica_set), int(get_status(replica_set).get("availableReplicas") or 0))
 
 
 def _get_revision(replica_set: Object) -> int:
     """Returns the number in the ReplicaSet's revision annotation, or 0 if it has none."""
-    return int((replica_set["metadata"].get("annotations") or {}).get(REVISION) or 0)
+    return int(get_annotations(replica_set).get(REVISION) or 0)
 
 
 def _is_same_object(first: Object, second: Object) -> bool:

@@ -11,6 +11,7 @@ from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.store.selectors import compile_label_selector
+from faultlab_kube.objects import get_labels, get_status
 
 Object = Mapping[str, Any]
 RESOURCE = "poddisruptionbudgets.policy"
@@ -47,7 +48,7 @@ class DisruptionReconciler:
         selected = [
             pod
             for pod in self._registry.list("pods", namespace)
-            if selects(pod["metadata"].get("labels") or {}) and not pods.is_finished(pod)
+            if selects(get_labels(pod)) and not pods.is_finished(pod)
         ]
         healthy = sum(pods.is_ready(pod) for pod in selected)
         expected, desired = self._count_pods(obj, selected)
@@ -106,7 +107,7 @@ class DisruptionReconciler:
 def _build_condition(obj: Object, allowed: bool) -> dict[str, Any]:
     """Returns the DisruptionAllowed condition, with the old transition time if it has not changed."""
     status = "True" if allowed else "False"
-    old: Object = next(iter((obj.get("status") or {}).get("conditions") or ()), {})
+    old: Object = next(iter(get_status(obj).get("conditions") or ()), {})
     is_unchanged = old.get("status") == status
     return {
         "type": "DisruptionAllowed",

@@ -10,6 +10,7 @@ from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.runtime import Key, Source, build_owner_reference, map_to_self
 from faultlab_embedded.kinds.podspec import resolve_service_port
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_labels, get_status
 
 Object = Mapping[str, Any]
 
@@ -31,7 +32,7 @@ class EndpointsReconciler:
     def _map_pod_to_services(self, _event: str, pod: Object) -> Iterable[Key]:
         """Yields the keys of the Services whose selector matches the pod."""
         namespace = pod["metadata"]["namespace"]
-        labels = pod["metadata"].get("labels") or {}
+        labels = get_labels(pod)
         for service in self._registry.list("services", namespace):
             selector = service["spec"].get("selector") or {}
             if selector and all(labels.get(key) == value for key, value in selector.items()):
@@ -61,7 +62,7 @@ class EndpointsReconciler:
         selector = ",".join(f"{key}={value}" for key, value in sorted(spec["selector"].items()))
         subsets: dict[str, dict[str, Any]] = {}
         for pod in self._registry.list("pods", service["metadata"]["namespace"], labels=selector):
-            address = (pod.get("status") or {}).get("podIP")
+            address = get_status(pod).get("podIP")
             if not address or pods.is_finished(pod) or (pods.is_terminating(pod) and not publish_not_ready):
                 continue
             ports = [
@@ -88,7 +89,7 @@ def _build_address(pod: Object, address: str, service: str) -> dict[str, Any]:
 
 def _is_managed(endpoints: Object) -> bool:
     """Returns whether the Endpoints are labeled as managed by the endpoint controller."""
-    labels = endpoints["metadata"].get("labels") or {}
+    labels = get_labels(endpoints)
     return labels.get("endpoints.kubernetes.io/managed-by") == "endpoint-controller"
 
 

@@ -12,6 +12,7 @@ from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_status
 
 Object = Mapping[str, Any]
 RESOURCE = "jobs.batch"
@@ -106,7 +107,7 @@ class JobReconciler:
         """
         suspended = bool(obj["spec"].get("suspend"))
         # The deadline counts from the start time, which a suspended Job does not have.
-        start_time = None if suspended else (obj.get("status") or {}).get("startTime") or now_rfc3339()
+        start_time = None if suspended else get_status(obj).get("startTime") or now_rfc3339()
         active: list[Object] = [pod for pod in owned if pods.is_active(pod)]
         outcome = _decide_outcome(obj, tally, active, start_time)
         if outcome and outcome.kind == "Failed":
@@ -152,9 +153,7 @@ class JobReconciler:
 
     def _update_conditions(self, obj: Object, outcome: _JobOutcome | None) -> list[Object]:
         """Returns the Job's updated conditions, and records each change as an Event."""
-        conditions = {
-            condition["type"]: condition for condition in (obj.get("status") or {}).get("conditions") or ()
-        }
+        conditions = {condition["type"]: condition for condition in get_status(obj).get("conditions") or ()}
         suspended = bool(obj["spec"].get("suspend"))
         if outcome:
             kind, reason, message = outcome
@@ -235,16 +234,11 @@ def _build_condition(kind: str, reason: str, message: str, *, is_true: bool = Tr
     return {"type": kind, "status": str(is_true), "reason": reason, "message": message, **times}
 
 
-def _parse_time(text: str) -> datetime:
-    """Parses an RFC 3339 timestamp."""
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))
-
-
 def _get_finish_time(obj: Object) -> datetime | None:
     """Returns when the Job became Complete or Failed, or None if it has not finished."""
-    for condition in (obj.get("status") or {}).get("conditions") or ():
+    for condition in get_status(obj).get("conditions") or ():
         if condition["type"] in ("Complete", "Failed") and condition["status"] == "True":
-            return _parse_time(condition["lastTransitionTime"])
+            return datetime.fromisoformat(condition["lastTransitionTime"])
     return None
 
 
@@ -253,7 +247,7 @@ def _seconds_to_deadline(obj: Object, start_time: str | None) -> float | None:
     deadline = obj["spec"].get("activeDeadlineSeconds")
     if deadline is None or start_time is None:
         return None
-    return float(deadline) - (datetime.now(UTC) - _parse_time(start_time)).total_seconds()
+    return float(deadline) - (datetime.now(UTC) - datetime.fromisoformat(start_time)).total_seconds()
 
 
 def _seconds_of_backoff_left(tally: JobTally) -> float | None:

@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any
 
 from faultlab_embedded.controllers import pods
+from faultlab_kube.objects import get_status
 
 Object = Mapping[str, Any]
 
@@ -32,7 +33,7 @@ class JobTally:
     def from_job(cls, job: Object, owned: Iterable[Object]) -> JobTally:
         """Creates a Job's tally, restoring the counts from its status after a restart of the world."""
         tally = cls(job["metadata"]["uid"])
-        status = job.get("status") or {}
+        status = get_status(job)
         tally.count(job, owned)
         tally.succeeded = max(tally.succeeded, int(status.get("succeeded") or 0))
         tally.failed = max(tally.failed, int(status.get("failed") or 0))
@@ -120,8 +121,7 @@ def _match_exit_codes(requirement: Object | None, pod: Object) -> str:
 def _match_conditions(rule: Object, pod: Object) -> str:
     """Describes the pod condition that matches a rule's onPodConditions, or returns "" if none does."""
     conditions = {
-        (condition["type"], condition["status"])
-        for condition in (pod.get("status") or {}).get("conditions") or ()
+        (condition["type"], condition["status"]) for condition in get_status(pod).get("conditions") or ()
     }
     for pattern in rule.get("onPodConditions") or ():
         if (pattern.get("type"), pattern.get("status")) in conditions:
@@ -131,7 +131,7 @@ def _match_conditions(rule: Object, pod: Object) -> str:
 
 def _get_container_statuses(pod: Object) -> list[Object]:
     """Returns the statuses of the pod's containers, followed by those of its init containers."""
-    status = pod.get("status") or {}
+    status = get_status(pod)
     return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
 
 

@@ -11,6 +11,7 @@ from typing import Any
 from faultlab_embedded.controllers.runtime import build_owner_reference, get_controller_of
 from faultlab_embedded.kinds.conditions import get_condition, has_condition
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_status
 
 Object = Mapping[str, Any]
 
@@ -39,13 +40,13 @@ def is_available(pod: Object, min_ready_s: float) -> bool:
     if not min_ready_s:
         return True
     ready = get_condition(pod, "Ready")
-    ready_since = datetime.fromisoformat(str(ready.get("lastTransitionTime")).replace("Z", "+00:00"))
+    ready_since = datetime.fromisoformat(str(ready.get("lastTransitionTime")))
     return (datetime.now(UTC) - ready_since).total_seconds() >= min_ready_s
 
 
 def get_phase(pod: Object) -> str:
     """Returns the pod's phase, which is Pending until the node reports another."""
-    return str((pod.get("status") or {}).get("phase") or "Pending")
+    return str(get_status(pod).get("phase") or "Pending")
 
 
 def is_finished(pod: Object) -> bool:
@@ -82,7 +83,7 @@ def from_template(owner: Object, template: Object, labels: Mapping[str, str]) ->
 
 def set_status(registry: Registry, resource: str, obj: Object, status: Mapping[str, Any]) -> None:
     """Writes the status if it differs from the one that `obj` has."""
-    if (obj.get("status") or {}) != status:
+    if get_status(obj) != status:
         meta = obj["metadata"]
         registry.modify(
             resource,

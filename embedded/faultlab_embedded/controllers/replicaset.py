@@ -10,6 +10,7 @@ from faultlab_embedded.controllers.runtime import Source, map_to_self
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_labels
 
 Object = Mapping[str, Any]
 RESOURCE = "replicasets.apps"
@@ -77,8 +78,8 @@ class ReplicaSetReconciler:
         active = [pod for pod in pods.list_owned_pods(self._registry, obj) if pods.is_active(pod)]
         ready = [pod for pod in active if pods.is_ready(pod)]
         available = [pod for pod in ready if pods.is_available(pod, min_ready_s)]
-        labels = ((obj["spec"]["template"].get("metadata") or {}).get("labels") or {}).items()
-        fully_labeled = [pod for pod in active if labels <= (pod["metadata"].get("labels") or {}).items()]
+        labels = get_labels(obj["spec"]["template"]).items()
+        fully_labeled = [pod for pod in active if labels <= get_labels(pod).items()]
         status: dict[str, Any] = {
             "replicas": len(active),
             "observedGeneration": obj["metadata"].get("generation", 1),

@@ -8,6 +8,7 @@ from typing import Any
 from faultlab_embedded.controllers.pods import hash_template
 from faultlab_embedded.controllers.runtime import build_owner_reference, get_controller_of
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_labels
 
 Object = Mapping[str, Any]
 RESOURCE = "controllerrevisions.apps"
@@ -39,7 +40,7 @@ def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool)
                     "name": name,
                     "namespace": namespace,
                     "labels": {
-                        **((template.get("metadata") or {}).get("labels") or {}),
+                        **get_labels(template),
                         _STATEFUL_SET_HASH_LABEL if hash_label_is_name else HASH_LABEL: digest,
                     },
                     **(

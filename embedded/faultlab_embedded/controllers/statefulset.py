@@ -14,6 +14,7 @@ from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError, Conflict
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_labels, get_status
 
 Object = Mapping[str, Any]
 RESOURCE = "statefulsets.apps"
@@ -122,7 +123,7 @@ class StatefulSetReconciler:
     def _take_snapshot(self, obj: Object) -> _StatefulSetSnapshot:
         """Returns the StatefulSet with its pods by ordinal, after ensuring its template has a revision."""
         update, _ = revisions.update_revision(self._registry, obj, hash_label_is_name=True)
-        current = (obj.get("status") or {}).get("currentRevision") or update
+        current = get_status(obj).get("currentRevision") or update
         by_ordinal: dict[int, dict[str, Any]] = {}
         for pod in pods.list_owned_pods(self._registry, obj):
             ordinal = _parse_ordinal(obj, pod["metadata"]["name"])
@@ -244,7 +245,7 @@ class StatefulSetReconciler:
                 raise Conflict(f"pvc {name} is being deleted")
             if existing is not None:
                 continue
-            labels = {**(template["metadata"].get("labels") or {}), **match_labels}
+            labels = {**get_labels(template), **match_labels}
             meta: dict[str, Any] = {"name": name, "namespace": snapshot.namespace, "labels": labels}
             if annotations := template["metadata"].get("annotations"):
                 meta["annotations"] = annotations
@@ -296,4 +297,4 @@ def _parse_ordinal(obj: Object, pod: str) -> int | None:
 
 def _get_revision(pod: Object) -> str:
     """Returns the value of the pod's revision hash label, or an empty string if it has none."""
-    return str((pod["metadata"].get("labels") or {}).get(revisions.HASH_LABEL, ""))
+    return str(get_labels(pod).get(revisions.HASH_LABEL, ""))

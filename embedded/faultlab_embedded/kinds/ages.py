@@ -40,5 +40,5 @@ def format_age(timestamp: Any) -> str:
     """Formats the time since a timestamp, or returns `<unknown>` if there is no timestamp."""
     if not timestamp:
         return "<unknown>"
-    then = datetime.fromisoformat(str(timestamp).replace("Z", "+00:00"))
+    then = datetime.fromisoformat(str(timestamp))
     return format_duration((datetime.now(UTC) - then).total_seconds())

@@ -14,6 +14,7 @@ from faultlab_embedded.kinds.ages import format_age, format_duration
 from faultlab_embedded.kinds.podcolumns import format_pod_ready, format_pod_restarts, format_pod_status
 from faultlab_embedded.schema.jsonpath import compile_path
 from faultlab_embedded.store.strategy import Object
+from faultlab_kube.objects import get_labels
 
 CellFunction = Callable[[Object], Any]
 
@@ -191,7 +192,7 @@ def _format_node_status(obj: Object) -> str:
 def _format_node_roles(obj: Object) -> str:
     """Returns the roles in a node's `node-role.kubernetes.io/` labels, or "<none>"."""
     prefix = "node-role.kubernetes.io/"
-    labels = obj["metadata"].get("labels") or {}
+    labels = get_labels(obj)
     return ",".join(sorted(key.removeprefix(prefix) for key in labels if key.startswith(prefix))) or "<none>"
 
 
@@ -230,9 +231,9 @@ def _format_job_duration(obj: Object) -> str:
     status = obj.get("status", {})
     if not status.get("startTime"):
         return ""
-    start = datetime.fromisoformat(status["startTime"].replace("Z", "+00:00"))
+    start = datetime.fromisoformat(status["startTime"])
     end = status.get("completionTime")
-    stop = datetime.fromisoformat(end.replace("Z", "+00:00")) if end else datetime.now(UTC)
+    stop = datetime.fromisoformat(end) if end else datetime.now(UTC)
     return format_duration((stop - start).total_seconds())
 
 

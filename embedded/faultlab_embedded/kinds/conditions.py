@@ -3,12 +3,14 @@
 from collections.abc import Mapping
 from typing import Any
 
+from faultlab_kube.objects import get_status
+
 Object = Mapping[str, Any]
 
 
 def get_condition(obj: Object, kind: str) -> Object:
     """Returns the condition of type `kind`, or an empty mapping if the object has none."""
-    conditions = (obj.get("status") or {}).get("conditions") or ()
+    conditions = get_status(obj).get("conditions") or ()
     return next((condition for condition in conditions if condition.get("type") == kind), {})
 
 

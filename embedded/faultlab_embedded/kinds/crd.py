@@ -13,6 +13,7 @@ from faultlab_embedded.schema.wellformed import check_schema
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.strategy import Object
+from faultlab_kube.objects import get_status
 
 _COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 
@@ -36,7 +37,7 @@ class CrdStrategy(BuiltinStrategy):
     def prepare_update(self, obj: Object, old: Object, subresource: str | None) -> None:
         """Updates the CRD's accepted names and stored versions, and keeps it established."""
         del subresource
-        self._set_status(obj, old.get("status") or {})
+        self._set_status(obj, get_status(old))
 
     def prepare_delete(self, obj: Object) -> None:
         """Adds the Terminating condition, unless the CRD already has it."""

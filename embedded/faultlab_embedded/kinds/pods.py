@@ -10,6 +10,7 @@ from faultlab_embedded.kinds.pod_validation import check_spec
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.strategy import Object
+from faultlab_kube.objects import get_status
 
 _IMMUTABLE_SPEC_MESSAGE = (
     "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,"
@@ -43,7 +44,7 @@ class PodStrategy(BuiltinStrategy):
         spec.setdefault("priority", 0)
         spec.setdefault("preemptionPolicy", "PreemptLowerPriority")
         _add_default_tolerations(spec)
-        for condition in (obj.get("status") or {}).get("conditions") or ():
+        for condition in get_status(obj).get("conditions") or ():
             for time in ("lastProbeTime", "lastTransitionTime"):
                 condition.setdefault(time, None)
 

@@ -19,6 +19,7 @@ from faultlab_embedded.kinds.pod_validation import RESTART_POLICIES, check_templ
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.strategy import Object
+from faultlab_kube.objects import get_annotations, get_status
 
 _STATEFUL_SET_MUTABLE_FIELDS = (
     "replicas",
@@ -135,7 +136,7 @@ class StatefulSetStrategy(_WorkloadStrategy):
     def validate(self, obj: Object, old: Object | None, subresource: str | None) -> Sequence[FieldError]:
         """Returns the errors in the status for a write to the status, and otherwise those in the spec."""
         if subresource == "status":
-            return _check_set_status(obj.get("status") or {})
+            return _check_set_status(get_status(obj))
         return super().validate(obj, old, subresource)
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
@@ -284,7 +285,7 @@ class DaemonSetStrategy(_WorkloadStrategy):
         """Carries over the template generation annotation, incremented if the template has changed."""
         if subresource is not None:
             return
-        before = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "0")
+        before = get_annotations(old).get(_TEMPLATE_GENERATION, "0")
         changed = obj["spec"]["template"] != old["spec"]["template"]
         generation = str(int(before) + 1) if changed and before.isdigit() else before
         obj["metadata"].setdefault("annotations", {})[_TEMPLATE_GENERATION] = generation
@@ -355,7 +356,7 @@ class JobStrategy(BuiltinStrategy):
             return errors + _check_failure_policy(spec)
         for field in ("completions", "selector", "completionMode", "podFailurePolicy", "managedBy"):
             errors += check_immutable(f"spec.{field}", spec.get(field), old["spec"].get(field))
-        unstarted = old["spec"].get("suspend") and not (old.get("status") or {}).get("startTime")
+        unstarted = old["spec"].get("suspend") and not get_status(old).get("startTime")
         if not unstarted or _drop_scheduling_fields(spec["template"]) != _drop_scheduling_fields(
             old["spec"]["template"]
         ):

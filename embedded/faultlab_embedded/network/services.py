@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.kinds.podspec import resolve_service_port
+from faultlab_kube.objects import get_labels
 
 Object = Mapping[str, Any]
 Key = tuple[str, str]
@@ -99,7 +100,7 @@ def _iter_draining_backends(
     selector = service["spec"].get("selector")
     if selector:
         for pod in draining:
-            labels = pod["metadata"].get("labels") or {}
+            labels = get_labels(pod)
             pod_address = pod["status"].get("podIP", "")
             is_selected = get_key(pod)[0] == get_key(service)[0] and selector.items() <= labels.items()
             if (

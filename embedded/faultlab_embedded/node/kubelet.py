@@ -24,6 +24,7 @@ from faultlab_embedded.store.errors import BadRequest, ServiceUnavailable
 from faultlab_embedded.store.log import Record
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.tasks import start_task
+from faultlab_kube.objects import get_phase, get_status
 
 Object = Mapping[str, Any]
 Handler = Callable[[str, Object], Awaitable[None] | None]
@@ -108,7 +109,7 @@ class Kubelet:
         ended and were being deleted."""
         for pod in self._registry.list("pods"):
             meta = pod["metadata"]
-            if "deletionTimestamp" in meta and (pod.get("status") or {}).get("phase") in _FINAL_PHASES:
+            if "deletionTimestamp" in meta and get_phase(pod) in _FINAL_PHASES:
                 self._registry.delete("pods", meta["namespace"], meta["name"], grace_seconds=0)
         pod_uids = {pod["metadata"]["uid"] for pod in self._registry.list("pods")}
         self._context.claims.sweep()
@@ -169,7 +170,7 @@ class Kubelet:
 
     def _admit(self, pod: Object) -> None:
         """Starts a worker for a pod that is bound to this node, unless the pod has already finished."""
-        if self._stopping or (pod.get("status") or {}).get("phase") in _FINAL_PHASES:
+        if self._stopping or get_phase(pod) in _FINAL_PHASES:
             return
         uid = pod["metadata"]["uid"]
         worker = self._workers[uid] = PodWorker(self._context, pod)
@@ -269,7 +270,7 @@ def _get_not_running_reason(record: Record, container: str) -> str:
 
 def _get_container_state(record: Record, container: str) -> Object:
     """Returns the named container's state in the pod's status, or PodInitializing if it has none."""
-    status = record.decode().get("status") or {}
+    status = get_status(record.decode())
     for container_status in (
         *(status.get("containerStatuses") or ()),
         *(status.get("initContainerStatuses") or ()),

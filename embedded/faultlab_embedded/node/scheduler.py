@@ -11,6 +11,7 @@ from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_status
 
 Object = Mapping[str, Any]
 log = logging.getLogger(__name__)
@@ -39,7 +40,7 @@ def schedule(registry: Registry, recorder: EventRecorder, node: NodeObject, pod:
 def _mark_unschedulable(registry: Registry, recorder: EventRecorder, pod: Object, mismatch: str) -> None:
     """Sets the pod's Unschedulable condition and records a warning, once for each mismatch."""
     message = f"0/1 nodes are available: the only node, {NODE_NAME}, does not match {mismatch}"
-    conditions = (pod.get("status") or {}).get("conditions") or ()
+    conditions = get_status(pod).get("conditions") or ()
     if any(
         existing["type"] == "PodScheduled" and existing.get("message") == message for existing in conditions
     ):

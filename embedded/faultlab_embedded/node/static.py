@@ -12,6 +12,7 @@ from typing import Any
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_annotations
 
 Object = Mapping[str, Any]
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
@@ -21,7 +22,7 @@ log = logging.getLogger(__name__)
 
 def is_static(pod: Object) -> bool:
     """Returns whether the pod is the mirror of a static pod."""
-    return MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {})
+    return MIRROR_ANNOTATION in get_annotations(pod)
 
 
 class StaticPods:

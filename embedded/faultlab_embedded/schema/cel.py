@@ -12,6 +12,7 @@ from faultlab_embedded.schema.celreads import select_fields_read_by
 from faultlab_embedded.schema.structural import Schema
 from faultlab_embedded.schema.validation import NO_FIELD
 from faultlab_embedded.store.errors import FieldError
+from faultlab_kube.objects import join_path
 
 RULES = "x-kubernetes-validations"
 MAX_ERRORS = 100
@@ -102,7 +103,7 @@ class _RuleNode:
                 continue
             old_inner = old.get(key, _MISSING) if isinstance(old, dict) else _MISSING
             if key in self._properties:
-                yield from child.iter_errors(inner, old_inner, f"{path}.{key}" if path else key)
+                yield from child.iter_errors(inner, old_inner, join_path(path, key))
             else:
                 yield from child.iter_errors(inner, old_inner, f"{path}[{key}]")
 

@@ -16,6 +16,7 @@ from typing import Any
 from faultlab_embedded.schema import quantity
 from faultlab_embedded.schema.structural import INT_OR_STRING, PRESERVE, Schema
 from faultlab_embedded.schema.times import format_micro_time, format_time
+from faultlab_kube.objects import join_path
 
 GO_TYPE = "x-go-type"
 """The schema key under which `builtin` stores a definition's Go type name."""
@@ -87,7 +88,7 @@ def _check_object(value: dict[str, Any], schema: Schema, struct: str, path: str)
     inner_struct = str(schema.get(GO_TYPE, struct)).rpartition(".")[2]
     for key, inner in value.items():
         if properties is not None and key in properties:
-            text = find_type_error(inner, properties[key], inner_struct, f"{path}.{key}" if path else key)
+            text = find_type_error(inner, properties[key], inner_struct, join_path(path, key))
         elif isinstance(additional, dict):
             text = find_type_error(inner, additional, struct, path)
         else:

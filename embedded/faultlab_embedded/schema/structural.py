@@ -9,6 +9,8 @@ from __future__ import annotations
 import copy
 from typing import Any
 
+from faultlab_kube.objects import join_path
+
 Schema = dict[str, Any]
 
 IMPLIED_FIELDS = ("apiVersion", "kind", "metadata")
@@ -36,7 +38,7 @@ def prune(value: Any, schema: Schema, *, root: bool = False, path: str = "") -> 
     additional = schema.get("additionalProperties")
     implied = IMPLIED_FIELDS if root or schema.get(EMBEDDED) else ()
     for key in list(value):
-        child_path = f"{path}.{key}" if path else key
+        child_path = join_path(path, key)
         if key in implied:
             continue
         if key in properties:
@@ -58,7 +60,7 @@ def prune_embedded(value: Any, schema: Schema, metadata: Schema, *, path: str = 
         properties = schema.get("properties") or {}
         additional = schema.get("additionalProperties")
         children = [
-            (f"{path}.{key}" if path else key, field_value, properties.get(key, additional))
+            (join_path(path, key), field_value, properties.get(key, additional))
             for key, field_value in value.items()
         ]
     else:

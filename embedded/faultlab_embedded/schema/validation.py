@@ -17,6 +17,7 @@ import re2
 
 from faultlab_embedded.schema.structural import EMBEDDED, INT_OR_STRING, Schema
 from faultlab_embedded.store.errors import FieldError
+from faultlab_kube.objects import join_path
 
 NO_FIELD = "<nil>"
 """The field path of errors that belong to no field, as kube-apiserver prints it."""
@@ -56,7 +57,7 @@ def _validate_object(value: dict[str, Any], schema: Schema, path: str) -> Iterab
         for name in ("apiVersion", "kind"):
             if not value.get(name):
                 detail = "must not be empty" if name in value else ""
-                yield FieldError.required(_join(path, name), detail)
+                yield FieldError.required(join_path(path, name), detail)
     count = len(value)
     if (maximum := schema.get("maxProperties")) is not None and count > maximum:
         yield FieldError.too_many(path, count, maximum)
@@ -66,10 +67,10 @@ def _validate_object(value: dict[str, Any], schema: Schema, path: str) -> Iterab
     for key, inner in value.items():
         child = properties.get(key, additional)
         if isinstance(child, dict):
-            yield from validate(inner, child, _join(path, key))
+            yield from validate(inner, child, join_path(path, key))
     for name in schema.get("required") or ():
         if name not in value:
-            yield FieldError.required(_join(path, name))
+            yield FieldError.required(join_path(path, name))
 
 
 def _validate_array(value: list[Any], schema: Schema, path: str) -> Iterable[FieldError]:
@@ -217,11 +218,6 @@ def _make_type_error(path: str, value: Any, expected: str) -> FieldError:
     """Returns the error that the field must be of the expected type, naming the value's actual type."""
     actual = get_type_name(value)
     return FieldError.type_invalid(path, actual, f'{path} in body must be of type {expected}: "{actual}"')
-
-
-def _join(path: str, name: str) -> str:
-    """Returns "path.name", or only the name if the path is empty."""
-    return f"{path}.{name}" if path else name
 
 
 def _format_number(number: float) -> str:

@@ -9,6 +9,7 @@ from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import Conflict, FieldError, Invalid
 from faultlab_embedded.store.log import Record
 from faultlab_embedded.store.strategy import Object
+from faultlab_kube.objects import get_status
 
 FOREGROUND = "foregroundDeletion"
 ORPHAN = "orphan"
@@ -119,7 +120,7 @@ def get_grace_seconds(resource: str, obj: Object, requested: int | None) -> int:
     Only unfinished pods on a node get one, and all else gets 0. A negative period counts as 1 s.
     """
     spec = obj.get("spec") or {}
-    status = obj.get("status") or {}
+    status = get_status(obj)
     if resource != "pods" or not spec.get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):
         return 0
     grace = int(

@@ -9,6 +9,7 @@ from faultlab_embedded.schema.builtin import Schema, get_schema
 from faultlab_embedded.schema.decoding import GO_TYPE
 from faultlab_embedded.support.classes import FieldUse, Object, Unsupported
 from faultlab_embedded.support.kinds import TYPES
+from faultlab_kube.objects import join_path
 
 
 def _index_unsupported() -> dict[tuple[str, str], Unsupported]:
@@ -50,7 +51,7 @@ def _iter_findings(schema: Schema, path: str, parents: tuple[Object, ...]) -> It
         return
     implemented = TYPES[own_type].implemented.split()
     for name, value in parents[-1].items():
-        where = f"{path}.{name}" if path else name
+        where = join_path(path, name)
         if value is None:
             continue
         if unsupported := _UNSUPPORTED.get((own_type, name)):

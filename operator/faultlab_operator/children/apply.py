@@ -5,6 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from faultlab.contract.member import MemberStatus
+from faultlab_kube.objects import get_status
 from faultlab_operator.children.common import IMAGE_ID, compute_digest
 from faultlab_operator.children.ownership import adopt_volumes, is_terminating, list_own_pods
 from faultlab_operator.core import Key
@@ -108,7 +109,7 @@ def follow_pods(
     addresses = {
         name: str(address)
         for name in names
-        if (address := ((live_pods.get(name) or {}).get("status") or {}).get("podIP"))
+        if (address := get_status(live_pods.get(name) or {}).get("podIP"))
     }
     uids = {name: pod["metadata"]["uid"] for name, pod in live_pods.items()}
     services.members.follow(key, tuple(names), addresses, uids, status_type=status_type)

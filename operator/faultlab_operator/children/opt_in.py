@@ -5,6 +5,7 @@ that gets this one.
 """
 
 from faultlab.contract.labels import LOAD
+from faultlab_kube.objects import get_labels
 from faultlab_operator.children.common import Object
 from faultlab_operator.errors import Blocked, NotFound
 from faultlab_operator.kube.client import KubeClient
@@ -28,7 +29,7 @@ async def read_opted_in(kube: KubeClient, namespace: str, name: str, keys: list[
             f"there is no Secret {name} in namespace {namespace}: make it with `{kubectl} create secret "
             f"generic {name} {literals}`, and let the lab use it with `{label}`",
         ) from error
-    if (secret["metadata"].get("labels") or {}).get(LOAD) != "enabled":
+    if get_labels(secret).get(LOAD) != "enabled":
         raise Blocked(
             "SecretNotEnabled",
             f"Secret {name} has not opted in. If everybody who may create the lab's resources "

@@ -7,6 +7,8 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, NamedTuple
 
+from faultlab_kube.objects import get_status
+
 Object = Mapping[str, Any]
 
 DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
@@ -46,7 +48,7 @@ def get_container_spec(pod: Object, name: str) -> Object:
 
 def list_container_statuses(pod: Object) -> list[Object]:
     """Returns the statuses of all containers, including init containers, among which native sidecars are."""
-    status = pod.get("status") or {}
+    status = get_status(pod)
     return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
 
 

@@ -3,6 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from faultlab_kube.objects import get_labels
+
 Pod = Mapping[str, Any]
 
 _TEMPLATE_HASHES: Final = {"pod-template-hash": "Deployment", "rollouts-pod-template-hash": "Rollout"}
@@ -26,7 +28,7 @@ def get_controller(pod: Pod) -> Mapping[str, Any]:
 def find_workload(pod: Pod) -> Workload:
     """Returns the pod's controller, or that of its ReplicaSet; the pod itself if it has none."""
     owner = get_controller(pod)
-    labels = pod["metadata"].get("labels") or {}
+    labels = get_labels(pod)
     if not owner:
         return Workload("Pod", pod["metadata"]["name"])
     if owner["kind"] == "ReplicaSet":

@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final, Literal, NamedTuple
 
 from faultlab.printed_secrets import mask_printed
+from faultlab_kube.objects import get_phase, get_status
 from faultlab_operator.common.containers import get_container_status, list_container_statuses, list_containers
 from faultlab_operator.common.controllers import Pod, find_superseded_pods
 from faultlab_operator.common.masking import ManifestSecrets
@@ -226,7 +227,7 @@ def was_restarted(pod: Pod, since: datetime) -> bool:
     exit_codes = [ended.get("exitCode") for status in statuses if (ended := _get_last_termination(status))]
     if exit_codes:
         return all(code in (0, *_KILLED_EXIT_CODES) for code in exit_codes)
-    started = (pod.get("status") or {}).get("startTime")
+    started = get_status(pod).get("startTime")
     return not started or parse_time(started) >= since.replace(microsecond=0)
 
 
@@ -360,8 +361,7 @@ def _filter_remaining(pods: Sequence[Pod]) -> list[Pod]:
     live = [
         pod
         for pod in pods
-        if not pod["metadata"].get("deletionTimestamp")
-        and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
+        if not pod["metadata"].get("deletionTimestamp") and get_phase(pod) not in ("Succeeded", "Failed")
     ]
     old = find_superseded_pods(live)
     return [pod for pod in live if pod["metadata"]["name"] not in old]

@@ -4,11 +4,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab.contract.member import EXIT_DATA
+from faultlab_kube.objects import get_status
 
 
 def get_condition(obj: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
     """Returns the object's condition of type `kind`; empty if it has none."""
-    conditions = (obj.get("status") or {}).get("conditions") or ()
+    conditions = get_status(obj).get("conditions") or ()
     return next((condition for condition in conditions if condition.get("type") == kind), {})
 
 
@@ -22,7 +23,7 @@ def is_pod_ready(pod: Mapping[str, Any] | None) -> bool:
 
 def find_data_loss_exit(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Returns the container's last termination if it was for lack of data, and otherwise None."""
-    for container in (pod.get("status") or {}).get("containerStatuses") or ():
+    for container in get_status(pod).get("containerStatuses") or ():
         now = container.get("state") or {}
         before = container.get("lastState") or {}
         ended: Mapping[str, Any] | None = now.get("terminated") or before.get("terminated")

@@ -7,6 +7,7 @@ object is never changed in place: treat what `get` and `list` return as read-onl
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from faultlab_kube.objects import get_labels
 from faultlab_operator.core.keys import Key, get_object_key
 
 Object = Mapping[str, Any]
@@ -40,7 +41,7 @@ class Cache:
             obj
             for (object_namespace, _), obj in sorted(self._objects.get(kind, {}).items())
             if (namespace is None or object_namespace == namespace)
-            and (not labels or labels.items() <= (obj["metadata"].get("labels") or {}).items())
+            and (not labels or labels.items() <= get_labels(obj).items())
         ]
 
     def listen(self, listener: Listener) -> None:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from faultlab.text import join_names
 from faultlab_chaos.contract import traffic
+from faultlab_kube.objects import get_labels, get_phase
 from faultlab_operator.common.edges import SourcesByTarget, collect_endpoints, group_sources_by_target
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.errors import KubeError
@@ -160,9 +161,9 @@ def _locate_service(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]
     selected_pods = [
         pod["metadata"]["name"][:63]
         for pod in pods
-        if spec["selector"].items() <= (pod["metadata"].get("labels") or {}).items()
+        if spec["selector"].items() <= get_labels(pod).items()
         and not pod["metadata"].get("deletionTimestamp")
-        and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
+        and get_phase(pod) not in ("Succeeded", "Failed")
     ]
     ports = [port["port"] for port in spec.get("ports") or () if port.get("protocol", "TCP") == "TCP"]
     return ServiceAt(

@@ -6,6 +6,7 @@ The explanations name no node or pod, so that nodes with the same problem can be
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from faultlab_kube.objects import get_labels, get_phase, get_status
 from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.kube.resources import AGENT_APP
 
@@ -23,7 +24,7 @@ NOT_READY: Final = Explanation("the node is not ready", "`kubectl describe node 
 
 def is_not_ready(node: _Object) -> bool:
     """Returns whether the node has a Ready condition that is not True; False without that condition."""
-    conditions = (node.get("status") or {}).get("conditions") or ()
+    conditions = get_status(node).get("conditions") or ()
     return any(condition["type"] == "Ready" and condition["status"] != "True" for condition in conditions)
 
 
@@ -69,7 +70,7 @@ def _explain_not_running(pod: _Object) -> str:
         waiting = (container.get("state") or {}).get("waiting")
         if waiting:
             return str(waiting.get("reason") or "Waiting")
-    phase = str((pod.get("status") or {}).get("phase") or "Pending")
+    phase = str(get_phase(pod) or "Pending")
     return "" if phase == "Running" else phase
 
 
@@ -80,7 +81,7 @@ def _explain_missing_pod(node: _Object, agents: Sequence[_Object], namespace: st
     """
     if agents:
         spec = agents[0].get("spec") or {}
-        labels = node["metadata"].get("labels") or {}
+        labels = get_labels(node)
         for key, value in (spec.get("nodeSelector") or {}).items():
             if labels.get(key) != value:
                 return Explanation(

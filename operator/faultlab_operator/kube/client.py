@@ -19,6 +19,7 @@ import aiohttp
 
 from faultlab_kube import wire
 from faultlab_kube.credentials import Credential, CredentialsError
+from faultlab_kube.objects import format_labels, get_status
 from faultlab_operator.core.cache import Cache
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound, Refused, Unavailable
 from faultlab_operator.kube.connection import KubeConnection
@@ -96,7 +97,7 @@ class KubeClient:
         `fields` is a field selector. Raises NotFound if the API server does not know the kind.
         """
         info = self._resources[kind]
-        selector = ",".join(f"{key}={value}" for key, value in (labels or {}).items())
+        selector = format_labels(labels or {})
         selectors = {"labelSelector": selector, "fieldSelector": fields}
         query = {name: value for name, value in selectors.items() if value}
         listing = await self._call("GET", info.build_path(namespace), query=query)
@@ -198,7 +199,7 @@ class KubeClient:
         cached = self._cache.get(kind, namespace, name)
         if cached is not None and cached["metadata"].get("uid") != uid:
             return False
-        if cached is not None and not compute_merge_patch(cached.get("status") or {}, status):
+        if cached is not None and not compute_merge_patch(get_status(cached), status):
             return False
         # A merge patch cannot check the uid, because a custom resource's status subresource ignores metadata.
         patch = [

@@ -7,6 +7,7 @@ from typing import Any, Final
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import LoadProgress, LoadStatus
 from faultlab.contract.locustfile.settings import describe_ignored_settings
+from faultlab_kube.objects import get_status
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.containers import get_container_status
 from faultlab_operator.common.times import compute_load_start_ns, format_wall_ns
@@ -89,7 +90,7 @@ def describe_image_problem(load: LoadTest, pod: Mapping[str, Any]) -> str:
     image = user_code and user_code.image
     if not image:
         return ""
-    for container in (pod.get("status") or {}).get("containerStatuses") or ():
+    for container in get_status(pod).get("containerStatuses") or ():
         state = container.get("state") or {}
         state_details = state.get("waiting") or state.get("terminated") or {}
         detail = (state_details.get("message") or state_details.get("reason") or "")[:MAX_DETAIL_LENGTH]
@@ -116,14 +117,14 @@ def get_termination(pod: Mapping[str, Any]) -> Mapping[str, Any]:
 def has_exited_by_itself(pod: Mapping[str, Any]) -> bool:
     """Returns whether the load's process chose to exit, and no signal, eviction or reboot ended it."""
     exit_code = get_termination(pod).get("exitCode")
-    is_removed = is_terminating(pod) or (pod.get("status") or {}).get("reason")
+    is_removed = is_terminating(pod) or get_status(pod).get("reason")
     return exit_code is not None and exit_code <= _LAST_OWN_EXIT_CODE and not is_removed
 
 
 def describe_pod_end(pod: Mapping[str, Any]) -> str:
     """Returns a sentence on how the load's pod ended, with the error if the process exited by itself."""
     termination = get_termination(pod)
-    if reason := (pod.get("status") or {}).get("reason"):
+    if reason := get_status(pod).get("reason"):
         return f"the load's pod ended ({reason})"
     if not termination:
         return "the load's pod ended"

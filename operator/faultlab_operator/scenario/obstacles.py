@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from itertools import chain
 from typing import Final
 
+from faultlab_kube.objects import get_status
 from faultlab_operator.common.controllers import Pod
 from faultlab_operator.common.pod_problems import (
     find_awaited_images,
@@ -74,7 +75,7 @@ def _describe_failing_probe(pods: list[Pod]) -> str:
     for pod in pods:
         if pod["metadata"].get("deletionTimestamp"):
             continue
-        for container in (pod.get("status") or {}).get("containerStatuses") or ():
+        for container in get_status(pod).get("containerStatuses") or ():
             is_running = "running" in (container.get("state") or {})
             if is_running and container.get("started") and not container.get("ready"):
                 return (
@@ -99,7 +100,7 @@ def _add_refusal(key: Key, state: ObservedSystem, cache: Cache, now: datetime) -
 
     The state is `hopeless` once the refusal has lasted longer than its reason allows.
     """
-    conditions = ((cache.get(*key) or {}).get("status") or {}).get("conditions") or ()
+    conditions = get_status(cache.get(*key) or {}).get("conditions") or ()
     patience_s = SYSTEMS[key.kind].topology.patience_s
     for condition in conditions:
         is_refused = (condition["type"], condition["status"]) == ("Accepted", "False")

@@ -7,6 +7,7 @@ changes nothing, unless the two share more than the servers, or a check counts w
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from faultlab_kube.objects import get_phase
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Cache
 from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, find_check_for_anomaly
@@ -69,7 +70,7 @@ def describe_interference(scenario: Scenario, cache: Cache) -> str:
 
 def _is_silent(load: Mapping[str, Any]) -> bool:
     """Returns whether the load sends nothing until somebody acts, as by labelling a Secret for it."""
-    phase = (load.get("status") or {}).get("phase")
+    phase = get_phase(load)
     if phase == "Waiting":
         return get_condition(load, "Ready").get("reason") not in _PASSING_OBSTACLES
     return phase in _SILENT_PHASES

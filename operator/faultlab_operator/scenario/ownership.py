@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final, Literal
 
+from faultlab_kube.objects import get_phase
 from faultlab_operator.core import Cache
 from faultlab_operator.scenario.resource import Scenario
 
@@ -42,7 +43,7 @@ def is_busy(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> bool:
         return False
     for owner in list_scenario_owners(obj):
         other = cache.get(KIND, scenario.metadata.namespace, owner["name"]) or {}
-        if (other.get("status") or {}).get("phase") != "Done":
+        if get_phase(other) != "Done":
             return True
     return False
 
@@ -61,7 +62,7 @@ def describe_name_conflict(obj: Mapping[str, Any], scenario: Scenario, cache: Ca
             f"another name; {RUN_AGAIN}"
         )
     other = cache.get("Scenario", scenario.metadata.namespace, owner["name"]) or {}
-    if (other.get("status") or {}).get("phase") == "Done":
+    if get_phase(other) == "Done":
         kept = f"{kind} {name} is kept by the finished scenario {owner['name']}"
         return f"{kept}: delete that scenario; {RUN_AGAIN}"
     return (

@@ -17,6 +17,7 @@ import msgspec
 
 from faultlab.contract.run import Headline, RunSummary, VerdictDocument
 from faultlab.masking import Masker
+from faultlab_kube.objects import get_phase, get_status
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key, Settings
 from faultlab_operator.runs.record import read_verdict
@@ -84,14 +85,14 @@ def is_in_progress(run: StoredRun, scenario: Mapping[str, Any] | None) -> bool:
     """Returns whether the Scenario of this run still exists and is not done."""
     if scenario is None or scenario["metadata"].get("uid") != run.summary.uid:
         return False
-    return bool((scenario.get("status") or {}).get("phase") != "Done")
+    return bool(get_phase(scenario) != "Done")
 
 
 def get_current_summary(run: StoredRun, scenario: Mapping[str, Any] | None) -> RunSummary:
     """Returns a run's summary, with its Scenario's current phase if it is still in progress."""
     if run.summary.ended_at is not None or not is_in_progress(run, scenario) or scenario is None:
         return run.summary
-    phase = (scenario.get("status") or {}).get("phase") or "Pending"
+    phase = get_phase(scenario) or "Pending"
     return msgspec.structs.replace(run.summary, phase=phase)
 
 
@@ -102,7 +103,7 @@ def make_final_summary(run: StoredRun, scenario: Mapping[str, Any] | None, now: 
     """
     document = read_verdict(run.path)
     if scenario is not None and scenario["metadata"].get("uid") == run.summary.uid:
-        status = scenario.get("status") or {}
+        status = get_status(scenario)
         return msgspec.structs.replace(
             run.summary,
             phase="Done",
@@ -187,7 +188,7 @@ class RunRetention:
 
     def _on_change(self, key: Key, _before: object, now: Mapping[str, Any] | None) -> None:
         """Wakes the retention loop when a Scenario is deleted or done."""
-        if key.kind == "Scenario" and (now is None or (now.get("status") or {}).get("phase") == "Done"):
+        if key.kind == "Scenario" and (now is None or get_phase(now) == "Done"):
             self._changed.set()
 
 

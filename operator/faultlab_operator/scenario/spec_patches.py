@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
+from faultlab_kube.objects import get_annotations
 from faultlab_operator.runs.merge_patch import apply_merge_patch
 from faultlab_operator.scenario.manifests import build_system_manifest, get_own_systems
 from faultlab_operator.scenario.raw.changes import build_workload_patch
@@ -67,13 +68,13 @@ def build_next_workload_patch(
 
 def get_changed_at(workload: Mapping[str, Any]) -> str | None:
     """Returns when the scenario last changed a Deployment or StatefulSet, or None if it has not."""
-    changed_at: str | None = (workload["metadata"].get("annotations") or {}).get(CHANGED_AT_ANNOTATION)
+    changed_at: str | None = get_annotations(workload).get(CHANGED_AT_ANNOTATION)
     return changed_at
 
 
 def count_applied_changes(obj: Mapping[str, Any]) -> int:
     """Returns how many of the scenario's changes have been applied to a system."""
-    return int((obj["metadata"].get("annotations") or {}).get(CHANGES_ANNOTATION, 0))
+    return int(get_annotations(obj).get(CHANGES_ANNOTATION, 0))
 
 
 def build_changed_manifests(scenario: Scenario) -> list[dict[str, Any]]:

@@ -18,6 +18,7 @@ from faultlab_embedded.store.deletion import DeleteOptions
 from faultlab_embedded.store.errors import BadRequest, MethodNotAllowed, TooManyRequests, Unclassified
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.store.selectors import compile_label_selector
+from faultlab_kube.objects import get_phase, get_status
 
 _BUDGETS = "poddisruptionbudgets.policy"
 
@@ -77,7 +78,7 @@ class PodHandlers:
         # A dry run comes first, so that an eviction that fails its preconditions does not use up the budget.
         self._registry.remove("pods", target.namespace, name, replace(options, dry_run=True), write)
         dry_run = write.dry_run or options.dry_run
-        phase = (pod.get("status") or {}).get("phase")
+        phase = get_phase(pod)
         if phase not in ("Succeeded", "Failed", "Pending") and not is_terminating(pod):
             self._check_budget(pod, dry_run=dry_run)
         if not dry_run:
@@ -107,7 +108,7 @@ class PodHandlers:
                 "support."
             )
         name = budgets[0]["metadata"]["name"]
-        status = budgets[0].get("status") or {}
+        status = get_status(budgets[0])
         healthy = status.get("currentHealthy", 0)
         desired = status.get("desiredHealthy", 0)
         # A pod that is not ready takes nothing from the budget.

@@ -11,6 +11,7 @@ from typing import Any
 from faultlab_embedded.node.environment import ConfigError
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import get_phase
 
 Object = Mapping[str, Any]
 
@@ -62,7 +63,7 @@ class ClaimStorage:
                 self._deleted.add(uid)
             else:
                 await self._remove(uid)
-        elif (claim.get("status") or {}).get("phase") != "Bound":
+        elif get_phase(claim) != "Bound":
             self._bind(claim)
 
     def sweep(self) -> None:

@@ -7,6 +7,7 @@ import msgspec
 from faultlab.masking import Masker
 from faultlab.text import join_names
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, HttpRule
+from faultlab_kube.objects import format_labels
 from faultlab_operator.faults.contract import Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.http.resource import GRPC_STATUSES, HttpFault, HttpFaultSpec, Match
@@ -97,7 +98,7 @@ def describe_match(spec: HttpFaultSpec) -> str:
     if callers is not None:
         caller_names = [*(callers.members or ()), *(["the load"] if callers.load else [])]
         if callers.labels:
-            caller_names.insert(0, ",".join(f"{name}={value}" for name, value in callers.labels.items()))
+            caller_names.insert(0, format_labels(callers.labels))
         description += f" from {join_names(caller_names)}"
     return description
 

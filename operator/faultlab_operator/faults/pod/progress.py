@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from faultlab.text import join_names, pluralize
+from faultlab_kube.objects import get_phase
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.common.formatting import join_names_with_was
@@ -54,7 +55,7 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
     for workload in status.workloads:
         before = set(workload.pods)
         for uid, pod in by_uid.items():
-            failed = (pod.get("status") or {}).get("phase") == "Failed"
+            failed = get_phase(pod) == "Failed"
             if uid not in before and belongs_to(pod, workload) and not is_terminating(pod) and not failed:
                 successors.append(_make_successor(pod, workload, known.get(uid), format_time(now)))
     status.successors = successors[:MAX_PODS]
@@ -66,7 +67,7 @@ def _make_successor(pod: Object, workload: Workload, known: Successor | None, no
     A restart or a loss of readiness resets `ready_at`.
     """
     # A Job's successor may be done before anybody sees it Ready.
-    ready = is_pod_ready(pod) or (pod.get("status") or {}).get("phase") == "Succeeded"
+    ready = is_pod_ready(pod) or get_phase(pod) == "Succeeded"
     restarts = sum(container.get("restartCount", 0) for container in list_container_statuses(pod))
     stayed_ready = known.ready_at if known is not None and known.restarts == restarts else None
     return Successor(
@@ -85,7 +86,7 @@ def _explain_not_ready(pod: Object) -> str:
     """Returns a short reason why the pod is not Ready: its problem, `ContainersNotReady` or `Pending`."""
     if problem := find_pod_problem(pod):
         return problem.reason
-    return "ContainersNotReady" if (pod.get("status") or {}).get("phase") == "Running" else "Pending"
+    return "ContainersNotReady" if get_phase(pod) == "Running" else "Pending"
 
 
 def compute_deadline(fault: PodFault) -> datetime:

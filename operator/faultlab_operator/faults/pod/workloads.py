@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from faultlab_kube.objects import get_annotations, get_labels, get_phase, get_status
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError, NotFound
@@ -179,7 +180,7 @@ def _check_retries(workload: Workload, manifest: Object, removed: int) -> None:
     if workload.kind != "Job" or not manifest:
         return
     spec = manifest["spec"]
-    status = manifest.get("status") or {}
+    status = get_status(manifest)
     ended = {
         condition["type"] for condition in status.get("conditions") or () if condition["status"] == "True"
     }
@@ -212,7 +213,7 @@ def find_controller(obj: Object) -> Mapping[str, Any] | None:
 def belongs_to(pod: Object, workload: Workload) -> bool:
     """Returns whether the workload made the pod, directly or through a ReplicaSet that it named NAME-HASH."""
     owner = find_controller(pod)
-    if owner is None or not workload.labels.items() <= (pod["metadata"].get("labels") or {}).items():
+    if owner is None or not workload.labels.items() <= get_labels(pod).items():
         return False
     if owner["kind"] == "ReplicaSet" and workload.kind not in (
         "ReplicaSet",
@@ -226,12 +227,12 @@ def belongs_to(pod: Object, workload: Workload) -> bool:
 
 def is_alive(pod: Object) -> bool:
     """Returns whether the pod is not terminating and has neither succeeded nor failed."""
-    return not is_terminating(pod) and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
+    return not is_terminating(pod) and get_phase(pod) not in ("Succeeded", "Failed")
 
 
 def get_last_restart(manifest: Object) -> str | None:
     """Returns the annotation by which `kubectl rollout restart` changes a workload's template, or None."""
-    annotations = (manifest["spec"]["template"].get("metadata") or {}).get("annotations") or {}
+    annotations = get_annotations(manifest["spec"]["template"])
     return str(annotations[RESTARTED_AT])[:253] if RESTARTED_AT in annotations else None
 
 

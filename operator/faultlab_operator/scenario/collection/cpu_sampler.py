@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 from faultlab.contract.labels import SCENARIO
 from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu, RunQueue
 from faultlab_chaos.contract.wire import PodRef
+from faultlab_kube.objects import get_labels
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults.agents import Agents
@@ -151,7 +152,7 @@ def is_sibling(pod: Mapping[str, Any], scenario: str) -> bool:
 
     Jobs do not, nor do the lab's own pods and those of other scenarios.
     """
-    labels = pod["metadata"].get("labels") or {}
+    labels = get_labels(pod)
     owners = pod["metadata"].get("ownerReferences") or ()
     is_other = is_ours("Pod", labels) or labels.get(SCENARIO, scenario) != scenario
     return not (is_other or pod["spec"].get("hostNetwork") or any(owner["kind"] == "Job" for owner in owners))

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.member import MemberEvent
+from faultlab_kube.objects import get_status
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.judge.figures.catalog import FIGURES, SAMPLED_EVENT
@@ -66,7 +67,7 @@ class EventCollector:
             if obj is None or (key in own and classify_ownership(obj, scenario, cache) != "ours"):
                 continue
             self._update_system(key, obj, running=scenario.status.phase not in _STARTUP_PHASES)
-            status = obj.get("status") or {}
+            status = get_status(obj)
             begun = any(value for name, value in status.items() if name not in _COMMON_STATUS_FIELDS)
             if key not in self._unsubscribe and (begun or key not in own):
                 self._subscribe(key, scenario, external=key not in own)

@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from faultlab_kube.objects import get_status
 from faultlab_operator.core import Key
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -39,6 +40,6 @@ class ProgramCollector:
             members = SYSTEMS[key.kind].topology.members(manifest)
             pods += [self._services.cache.get("Pod", key.namespace, name) or {} for name in members]
         for pod in pods:
-            for condition in (pod.get("status") or {}).get("conditions") or ():
+            for condition in get_status(pod).get("conditions") or ():
                 if condition["type"] == SUBSTITUTED:
                     self.substitutions.update(condition.get("message", "").splitlines())

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from faultlab.contract.labels import DIAGNOSTICS, SCENARIO, SYSTEM_KIND, SYSTEM_NAME
+from faultlab_kube.objects import get_labels
 from faultlab_operator.common.controllers import get_controller
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
@@ -47,7 +48,7 @@ class DiagnosticsScope:
     def has_consent(self) -> bool:
         """Returns whether the run may also keep the diagnostics of pods that it did not create."""
         namespace = self._services.cache.get("Namespace", "", self._namespace)
-        is_labelled = namespace is not None and _get_labels(namespace).get(DIAGNOSTICS) == "enabled"
+        is_labelled = namespace is not None and get_labels(namespace).get(DIAGNOSTICS) == "enabled"
         return is_labelled or self._services.settings.single_user
 
     def includes(self, pod: Object) -> bool:
@@ -66,12 +67,12 @@ class DiagnosticsScope:
 
     def has_own_labels(self, pod: Object) -> bool:
         """Returns whether the pod is labelled as the Scenario's. So are those of an earlier run of it."""
-        is_raw = _get_labels(pod).get(SCENARIO) == self._scenario.metadata.name
+        is_raw = get_labels(pod).get(SCENARIO) == self._scenario.metadata.name
         return is_raw or self._get_system(pod) in self._own_systems
 
     def may_serve_load(self, pod: Object) -> bool:
         """Returns whether the system under load or one of the Scenario's Services selects the pod."""
-        labels = _get_labels(pod)
+        labels = get_labels(pod)
         target = get_loaded_system(self._scenario)
         if any(selector.items() <= labels.items() for selector in self._service_selectors.values()):
             return True
@@ -110,14 +111,10 @@ class DiagnosticsScope:
 
     def _get_system(self, pod: Object) -> Key:
         """Returns the key of the system that the pod's labels name; kind and name are empty without them."""
-        labels = _get_labels(pod)
+        labels = get_labels(pod)
         return Key(labels.get(SYSTEM_KIND, ""), self._namespace, labels.get(SYSTEM_NAME, ""))
 
     def _selects(self, system: Key, pod: Object) -> bool:
         """Returns whether the system is part of the run and has a selector that matches the pod."""
         selects = SYSTEMS[system.kind].topology.selects
         return selects is not None and system in self.systems and selects(self.systems[system], pod)
-
-
-def _get_labels(obj: Object) -> Mapping[str, str]:
-    return obj["metadata"].get("labels") or {}

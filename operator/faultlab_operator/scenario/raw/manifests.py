@@ -5,6 +5,7 @@ from copy import deepcopy
 from typing import Any, Final
 
 from faultlab.contract.labels import SCENARIO
+from faultlab_kube.objects import get_labels, get_status
 from faultlab_operator.scenario.raw.allowlist import SPECS, find_refused_fields
 from faultlab_operator.scenario.resource import PLAIN_KINDS, WORKLOAD_KINDS, Scenario, SystemManifest
 from faultlab_operator.systems import SYSTEMS
@@ -94,7 +95,7 @@ def _has_children(kind: str) -> bool:
 def _check_labels(system: SystemManifest) -> Iterator[str]:
     """Yields an error for each reserved label on the object or its pods, and for the object's annotations."""
     template = (system.spec.wire().get("template") or {}) if system.kind in WORKLOAD_KINDS else {}
-    pods = (template.get("metadata") or {}).get("labels") or {}
+    pods = get_labels(template)
     for where, labels in (("metadata", system.metadata.labels or {}), ("spec.template.metadata", pods)):
         for label in labels:
             if label.startswith(RESERVED_LABEL_PREFIX):
@@ -135,7 +136,7 @@ def describe_pending_rollout(obj: Mapping[str, Any]) -> str:
     kind = obj["kind"]
     if kind not in WORKLOAD_KINDS:
         return ""
-    status = obj.get("status") or {}
+    status = get_status(obj)
     replicas = obj["spec"].get("replicas", 1)
     if status.get("observedGeneration", 0) < obj["metadata"].get("generation", 1):
         return "it has not been checked yet"

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from faultlab.contract.member import PeerAddress
+from faultlab_kube.objects import get_status
 from faultlab_operator.common.containers import ClientPort
 from faultlab_operator.systems.contract import (
     Clients,
@@ -40,12 +41,12 @@ def _is_selected(manifest: Mapping[str, Any], obj: Mapping[str, Any]) -> bool:
 
 def _get_members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
     """Returns the members from the status, because the spec does not name them."""
-    return tuple(member["name"] for member in (manifest.get("status") or {}).get("members") or ())
+    return tuple(member["name"] for member in get_status(manifest).get("members") or ())
 
 
 def _get_placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
     """Returns the shard of each member that the status assigns to one, and whether the member leads it."""
-    members = (manifest.get("status") or {}).get("members") or ()
+    members = get_status(manifest).get("members") or ()
     return {
         member["name"]: Place("member", member["part"], leads=member.get("leader") == member["name"])
         for member in members
@@ -55,12 +56,12 @@ def _get_placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
 
 def _get_sticky_members(manifest: Mapping[str, Any]) -> list[str]:
     """Returns the members behind a Service that keeps each client on one pod; otherwise an empty list."""
-    return list((manifest.get("status") or {}).get("stickyMembers") or ())
+    return list(get_status(manifest).get("stickyMembers") or ())
 
 
 def _get_workloads(manifest: Mapping[str, Any]) -> dict[str, Workload]:
     """Returns the workload that owns each member's pod, by member name, from the system's status."""
-    members = (manifest.get("status") or {}).get("members") or ()
+    members = get_status(manifest).get("members") or ()
     return {
         member["name"]: Workload(member["workload"]["kind"], member["workload"]["name"])
         for member in members

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus
+from faultlab_kube.objects import get_labels, get_phase
 from faultlab_operator.core import Key
 from faultlab_operator.services import Services
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
@@ -87,7 +88,7 @@ class ClientReader(PodReader):
                 return status
             # A finished load's last report counts until its run is judged, so that the judge does not see the
             # leader vanish.
-            run = cache.get("Scenario", namespace, (load["metadata"].get("labels") or {}).get(SCENARIO, ""))
-            if run is not None and (run.get("status") or {}).get("phase") != "Done":
+            run = cache.get("Scenario", namespace, get_labels(load).get(SCENARIO, ""))
+            if run is not None and get_phase(run) != "Done":
                 return status
         return None

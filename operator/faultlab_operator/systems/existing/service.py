@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from faultlab.contract.member import MemberStatus
+from faultlab_kube.objects import format_labels, get_labels
 from faultlab_operator.common.containers import list_containers
 from faultlab_operator.errors import MemberUnreachable, NotFound
 from faultlab_operator.kube.client import KubeClient
@@ -75,7 +76,7 @@ async def check_service(
     # Without a selector, somebody else writes the endpoints, and the load shows whether they answer.
     if not (selector := spec.get("selector")):
         return set()
-    selected = [pod for pod in watched if selector.items() <= (pod["metadata"].get("labels") or {}).items()]
+    selected = [pod for pod in watched if selector.items() <= get_labels(pod).items()]
     try:
         _check_endpoints(reference, selector, port, selected)
     except Unsuitable:
@@ -117,7 +118,7 @@ def _check_endpoints(
     reference: ServiceReference, selector: Mapping[str, str], port: Mapping[str, Any], pods: Sequence[Pod]
 ) -> None:
     """Raises Unsuitable unless one of the pods is a ready endpoint of the Service's port."""
-    labels = ",".join(f"{key}={value}" for key, value in selector.items())
+    labels = format_labels(selector)
     ready = [pod for pod in pods if is_serving(pod)]
     target = port.get("targetPort")
     if not pods:

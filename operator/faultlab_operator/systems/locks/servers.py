@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Final
 
 import aiohttp
 
+from faultlab_kube.objects import get_status
 from faultlab_operator.core import Key
 from faultlab_operator.systems.existing import redis
 from faultlab_operator.systems.existing.etcd import EtcdClient
@@ -40,7 +41,7 @@ async def fetch_server_programs(
 async def _fetch_program(services: "Services", namespace: str, name: str, backend: Backend) -> str | None:
     """Returns the program and version of an etcd or Redis pod, or None if it does not answer in time."""
     pod = services.cache.get("Pod", namespace, name) or {}
-    address = (pod.get("status") or {}).get("podIP")
+    address = get_status(pod).get("podIP")
     port = PORTS[backend.type]
     if not address:
         return None

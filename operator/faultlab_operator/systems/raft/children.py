@@ -8,6 +8,7 @@ from typing import Any, Final, Literal
 import msgspec
 
 from faultlab.contract.member import PeerAddress, RaftConfig
+from faultlab_kube.objects import get_annotations
 from faultlab_operator.children.common import (
     CONFIG_HASH,
     IMAGE_ID,
@@ -180,7 +181,7 @@ def get_revision(pod: Mapping[str, Any]) -> str:
 
     The revision changes with the spec, with a rebuilt image, and with `kubectl rollout restart`.
     """
-    annotations = pod["metadata"].get("annotations") or {}
+    annotations = get_annotations(pod)
     return " ".join(
         annotations[name] for name in (CONFIG_HASH, IMAGE_ID, RESTARTED_AT) if name in annotations
     )

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from faultlab.contract.member import RaftStatus
+from faultlab_kube.objects import get_status
 from faultlab_operator.children.apply import REAPPLY_S, follow_pods, get_replicas
 from faultlab_operator.children.opt_in import read_opted_in
 from faultlab_operator.children.ownership import list_own_pods
@@ -179,13 +180,12 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         # The object may not parse as a RaftCluster, so its status is edited as plain data.
         metadata = obj["metadata"]
         old_conditions = [
-            Condition.model_validate(condition)
-            for condition in (obj.get("status") or {}).get("conditions", [])
+            Condition.model_validate(condition) for condition in get_status(obj).get("conditions", [])
         ]
         generation = metadata.get("generation")
         conditions = self._set_not_ready(old_conditions, "InvalidSpec", problem, generation)
         status = {
-            **(obj.get("status") or {}),
+            **get_status(obj),
             "observedGeneration": generation,
             "conditions": [condition.wire() for condition in conditions],
         }

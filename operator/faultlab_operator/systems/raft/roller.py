@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from faultlab.contract.run import MemberView
+from faultlab_kube.objects import get_status
 from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.status_types import StatusEvent
 from faultlab_operator.core import Key
@@ -99,5 +100,5 @@ class RolloutController:
         stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
         if stateful_set is None or get_revision(stateful_set["spec"]["template"]) != revision:
             return False
-        observed_generation = (stateful_set.get("status") or {}).get("observedGeneration", 0)
+        observed_generation = get_status(stateful_set).get("observedGeneration", 0)
         return bool(observed_generation >= stateful_set["metadata"].get("generation", 0))

@@ -15,6 +15,7 @@ from typing import Any, Final, Literal
 
 from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import MemberView
+from faultlab_kube.objects import get_status
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.systems.raft.children import get_revision
@@ -111,7 +112,7 @@ def find_awaited_member(members: Sequence[RolloutMember]) -> RolloutMember | Non
 
 def describe_pod_error(pod: Mapping[str, Any]) -> str:
     """Returns why the pod's container is waiting, or why it cannot be scheduled; empty if neither."""
-    status = pod.get("status") or {}
+    status = get_status(pod)
     for container in status.get("containerStatuses") or ():
         waiting = (container.get("state") or {}).get("waiting") or {}
         if waiting.get("reason") not in (None, "ContainerCreating", "PodInitializing"):
@@ -185,5 +186,5 @@ def _describe_member_problem(
 
 def _is_running(pod: Mapping[str, Any]) -> bool:
     """Returns whether the pod reports containers, and all of them are running."""
-    containers = (pod.get("status") or {}).get("containerStatuses") or ()
+    containers = get_status(pod).get("containerStatuses") or ()
     return bool(containers) and all("running" in (container.get("state") or {}) for container in containers)

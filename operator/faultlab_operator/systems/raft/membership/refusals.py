@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from faultlab.contract.member import ConfigurationStatus
 from faultlab.contract.run import MemberView
+from faultlab_kube.objects import get_annotations, get_status
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.readiness import find_data_loss_exit
 from faultlab_operator.systems.raft.membership.configuration import (
@@ -55,7 +56,7 @@ def is_refused(pod: Object) -> bool:
 
 def get_refused_id(pod: Object) -> str | None:
     """Returns the member's id when its refusal to start was first seen, or None if none is noted."""
-    member_id: str | None = (pod["metadata"].get("annotations") or {}).get(REFUSED_AS)
+    member_id: str | None = get_annotations(pod).get(REFUSED_AS)
     return member_id
 
 
@@ -137,7 +138,7 @@ def _is_without_data(pod: Object, views: Mapping[str, MemberView]) -> bool:
 
 def _is_running(pod: Object) -> bool:
     """Returns whether any container of the pod is running."""
-    containers = (pod.get("status") or {}).get("containerStatuses") or ()
+    containers = get_status(pod).get("containerStatuses") or ()
     return any("running" in (container.get("state") or {}) for container in containers)
 
 
