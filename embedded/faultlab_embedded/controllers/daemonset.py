@@ -6,11 +6,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods, revisions
-from faultlab_embedded.controllers.runtime import Key, Source, map_to_self
+from faultlab_embedded.controllers.runtime import Key, Source, list_owned, map_to_self
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_labels
 
 Object = Mapping[str, Any]
 RESOURCE = "daemonsets.apps"
@@ -55,13 +54,13 @@ class DaemonSetReconciler:
         adoption.adopt_and_release(self._registry, revisions.RESOURCE, obj)
         adoption.adopt_and_release(self._registry, "pods", obj)
         revision, digest = revisions.update_revision(self._registry, obj, hash_label_is_name=False)
-        owned = pods.list_owned_pods(self._registry, obj)
+        owned = list_owned(self._registry, "pods", obj)
         should_run = self._matches_node_selector(obj)
         rolling = (obj["spec"].get("updateStrategy") or {}).get("type") != "OnDelete"
         keep = [
             pod
             for pod in owned
-            if should_run and pods.is_active(pod) and (not rolling or _get_revision_hash(pod) == digest)
+            if should_run and pods.is_active(pod) and (not rolling or revisions.get_hash(pod) == digest)
         ]
         for pod in owned:
             if not pods.is_terminating(pod) and pod not in keep[:1]:
@@ -86,7 +85,7 @@ class DaemonSetReconciler:
 
         Returns the seconds until the next check if a ready pod is not yet available, and otherwise None.
         """
-        active = [pod for pod in pods.list_owned_pods(self._registry, obj) if pods.is_active(pod)]
+        active = [pod for pod in list_owned(self._registry, "pods", obj) if pods.is_active(pod)]
         ready = sum(pods.is_ready(pod) for pod in active)
         min_ready_s = float(obj["spec"].get("minReadySeconds") or 0)
         available = sum(pods.is_available(pod, min_ready_s) for pod in active)
@@ -98,7 +97,7 @@ class DaemonSetReconciler:
             "numberReady": ready,
             "numberUnavailable": int(should_run) - available,
             "observedGeneration": obj["metadata"].get("generation", 1),
-            "updatedNumberScheduled": sum(_get_revision_hash(pod) == digest for pod in active),
+            "updatedNumberScheduled": sum(revisions.get_hash(pod) == digest for pod in active),
         }
         pods.set_status(
             self._registry,
@@ -116,8 +115,3 @@ _REQUIRED_STATUS_FIELDS = (
     "numberReady",
 )
 """The status fields that are written even when they are zero."""
-
-
-def _get_revision_hash(pod: Object) -> str:
-    """Returns the value of the pod's revision hash label, or an empty string if it has none."""
-    return str(get_labels(pod).get(revisions.HASH_LABEL, ""))

@@ -13,6 +13,7 @@ from faultlab_embedded.controllers.runtime import (
     Source,
     build_owner_reference,
     get_controller_of,
+    list_owned,
     map_to_self,
 )
 from faultlab_embedded.node.recorder import EventRecorder
@@ -85,7 +86,7 @@ class DeploymentReconciler:
         if "deletionTimestamp" not in obj["metadata"]:
             adoption.adopt_and_release(self._registry, REPLICA_SETS, obj)
             digest = pods.hash_template(obj["spec"]["template"])
-            sets = self._list_replica_sets(obj)
+            sets = list_owned(self._registry, REPLICA_SETS, obj)
             new = next((replica_set for replica_set in sets if _is_current(replica_set, obj)), None)
             if new is None and not obj["spec"].get("paused"):
                 new = self._create_set(obj, digest, sets)
@@ -100,16 +101,6 @@ class DeploymentReconciler:
             )
             self._prune(obj, new)
         return self._write_status(namespace, name)
-
-    def _list_replica_sets(self, obj: Object) -> list[dict[str, Any]]:
-        """Returns the ReplicaSets that the Deployment controls."""
-        uid = obj["metadata"]["uid"]
-        replica_sets = self._registry.list(REPLICA_SETS, obj["metadata"]["namespace"])
-        return [
-            replica_set
-            for replica_set in replica_sets
-            if (get_controller_of(replica_set) or {}).get("uid") == uid
-        ]
 
     def _create_set(self, obj: Object, digest: str, sets: Sequence[Object]) -> dict[str, Any]:
         """Creates and returns the ReplicaSet of the current template, with the next revision number.
@@ -173,7 +164,7 @@ class DeploymentReconciler:
         old_pods: list[Object] = []
         for outdated in old:
             self._set_replicas(obj, outdated, 0)
-            old_pods += pods.list_owned_pods(self._registry, outdated)
+            old_pods += list_owned(self._registry, "pods", outdated)
         if all(map(pods.is_finished, old_pods)):
             self._set_replicas(obj, new, desired)
 
@@ -228,7 +219,7 @@ class DeploymentReconciler:
         limit = _DEFAULT_HISTORY_LIMIT if limit is None else int(limit)
         old = [
             replica_set
-            for replica_set in self._list_replica_sets(obj)
+            for replica_set in list_owned(self._registry, REPLICA_SETS, obj)
             if new is None or not _is_same_object(replica_set, new)
         ]
         idle = [
@@ -251,7 +242,7 @@ class DeploymentReconciler:
         if found is None:
             return None
         obj = found.decode()
-        sets = self._list_replica_sets(obj)
+        sets = list_owned(self._registry, REPLICA_SETS, obj)
         new = [replica_set for replica_set in sets if _is_current(replica_set, obj)]
         counts: dict[str, int] = {}
         for field in ("replicas", "readyReplicas", "availableReplicas"):

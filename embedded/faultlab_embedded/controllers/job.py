@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.job_pods import JobTally, count_restarts, waits_for_termination
-from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of, map_to_self
+from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of, list_owned, map_to_self
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
@@ -79,7 +79,7 @@ class JobReconciler:
             or spec.get("managedBy", _CONTROLLER_NAME) != _CONTROLLER_NAME
         ):
             return None
-        owned = pods.list_owned_pods(self._registry, obj)
+        owned = list_owned(self._registry, "pods", obj)
         if tally is None or tally.uid != found.uid:
             tally = JobTally.from_job(obj, owned)
         self._tallies[namespace, name] = tally

@@ -1,4 +1,4 @@
-"""Pod helpers that several controllers share. Only `list_owned_pods` and `set_status` use the registry."""
+"""Pod helpers that several controllers share. Only `set_status` uses the registry."""
 
 from __future__ import annotations
 
@@ -8,19 +8,12 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from faultlab_embedded.controllers.runtime import build_owner_reference, get_controller_of
+from faultlab_embedded.controllers.runtime import build_owner_reference
 from faultlab_embedded.kinds.conditions import get_condition, has_condition
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.objects import get_status
 
 Object = Mapping[str, Any]
-
-
-def list_owned_pods(registry: Registry, owner: Object) -> list[dict[str, Any]]:
-    """Returns the pods that `owner` controls, sorted by name."""
-    uid = owner["metadata"]["uid"]
-    pods = registry.list("pods", owner["metadata"]["namespace"])
-    return [pod for pod in pods if (get_controller_of(pod) or {}).get("uid") == uid]
 
 
 def is_terminating(pod: Object) -> bool:

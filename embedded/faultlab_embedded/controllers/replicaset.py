@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods
-from faultlab_embedded.controllers.runtime import Source, map_to_self
+from faultlab_embedded.controllers.runtime import Source, list_owned, map_to_self
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
@@ -41,7 +41,7 @@ class ReplicaSetReconciler:
         desired = 1 if obj["spec"].get("replicas") is None else int(obj["spec"]["replicas"])
         if "deletionTimestamp" not in obj["metadata"]:
             adoption.adopt_and_release(self._registry, "pods", obj)
-            active = [pod for pod in pods.list_owned_pods(self._registry, obj) if pods.is_active(pod)]
+            active = [pod for pod in list_owned(self._registry, "pods", obj) if pods.is_active(pod)]
             for _ in range(desired - len(active)):
                 self._create(obj)
             for pod in sorted(active, key=_rank_for_deletion)[: max(0, len(active) - desired)]:
@@ -75,7 +75,7 @@ class ReplicaSetReconciler:
             return None
         obj = found.decode()
         min_ready_s = float(obj["spec"].get("minReadySeconds") or 0)
-        active = [pod for pod in pods.list_owned_pods(self._registry, obj) if pods.is_active(pod)]
+        active = [pod for pod in list_owned(self._registry, "pods", obj) if pods.is_active(pod)]
         ready = [pod for pod in active if pods.is_ready(pod)]
         available = [pod for pod in ready if pods.is_available(pod, min_ready_s)]
         labels = get_labels(obj["spec"]["template"]).items()

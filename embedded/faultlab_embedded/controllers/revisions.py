@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.controllers.pods import hash_template
-from faultlab_embedded.controllers.runtime import build_owner_reference, get_controller_of
+from faultlab_embedded.controllers.runtime import build_owner_reference, list_owned
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.objects import get_labels
 
@@ -27,7 +27,7 @@ def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool)
     digest = hash_template(template)
     name = f"{owner['metadata']['name']}-{digest}"
     namespace = owner["metadata"]["namespace"]
-    history = list_revisions(registry, owner)
+    history = list_owned(registry, RESOURCE, owner)
     newest = max((int(revision.get("revision") or 0) for revision in history), default=0)
     existing = next((revision for revision in history if revision["metadata"]["name"] == name), None)
     if existing is None:
@@ -60,13 +60,6 @@ def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool)
     return name, name if hash_label_is_name else digest
 
 
-def list_revisions(registry: Registry, owner: Object) -> list[dict[str, Any]]:
-    """Returns all ControllerRevisions that the owner controls."""
-    uid = owner["metadata"]["uid"]
-    in_namespace = registry.list(RESOURCE, owner["metadata"]["namespace"])
-    return [revision for revision in in_namespace if (get_controller_of(revision) or {}).get("uid") == uid]
-
-
 def get_template(registry: Registry, owner: Object, name: str) -> Object:
     """Returns the pod template of a revision, or the owner's current template if the revision is gone."""
     found = registry.find(RESOURCE, owner["metadata"]["namespace"], name)
@@ -80,10 +73,17 @@ def prune(registry: Registry, owner: Object, in_use: set[str]) -> None:
     """Deletes the oldest revisions beyond `revisionHistoryLimit`, except those named in `in_use`."""
     limit = owner["spec"].get("revisionHistoryLimit")
     unused = [
-        revision for revision in list_revisions(registry, owner) if revision["metadata"]["name"] not in in_use
+        revision
+        for revision in list_owned(registry, RESOURCE, owner)
+        if revision["metadata"]["name"] not in in_use
     ]
     unused.sort(key=lambda revision: int(revision.get("revision") or 0))
     excess = len(unused) - (_DEFAULT_LIMIT if limit is None else int(limit))
     for revision in unused[: max(0, excess)]:
         meta = revision["metadata"]
         registry.delete(RESOURCE, meta["namespace"], meta["name"])
+
+
+def get_hash(pod: Object) -> str:
+    """Returns the pod's revision label; empty if it has none."""
+    return get_labels(pod).get(HASH_LABEL, "")

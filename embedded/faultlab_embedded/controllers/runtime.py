@@ -182,3 +182,10 @@ def build_owner_reference(owner: Object) -> dict[str, Any]:
         "controller": True,
         "blockOwnerDeletion": True,
     }
+
+
+def list_owned(registry: Registry, resource: str, owner: Object) -> list[dict[str, Any]]:
+    """Returns the objects of a resource that `owner` controls, sorted by name."""
+    uid = owner["metadata"]["uid"]
+    in_namespace = registry.list(resource, owner["metadata"]["namespace"])
+    return [obj for obj in in_namespace if (get_controller_of(obj) or {}).get("uid") == uid]

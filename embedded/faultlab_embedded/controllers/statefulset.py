@@ -9,7 +9,7 @@ from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods, revisions
 from faultlab_embedded.controllers.claims import choose_claim_owner, get_claim_names, reconcile_claim_owners
-from faultlab_embedded.controllers.runtime import Source, build_owner_reference, map_to_self
+from faultlab_embedded.controllers.runtime import Source, build_owner_reference, list_owned, map_to_self
 from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError, Conflict
@@ -125,7 +125,7 @@ class StatefulSetReconciler:
         update, _ = revisions.update_revision(self._registry, obj, hash_label_is_name=True)
         current = get_status(obj).get("currentRevision") or update
         by_ordinal: dict[int, dict[str, Any]] = {}
-        for pod in pods.list_owned_pods(self._registry, obj):
+        for pod in list_owned(self._registry, "pods", obj):
             ordinal = _parse_ordinal(obj, pod["metadata"]["name"])
             if ordinal is not None:
                 by_ordinal[ordinal] = pod
@@ -174,7 +174,7 @@ class StatefulSetReconciler:
             pod = snapshot.pods.get(ordinal)
             if pod is None or ordinal < snapshot.start + snapshot.partition:
                 return
-            if _get_revision(pod) != snapshot.update_revision and not pods.is_terminating(pod):
+            if revisions.get_hash(pod) != snapshot.update_revision and not pods.is_terminating(pod):
                 self._delete(snapshot, pod)
                 return
             if not pods.is_available(pod, snapshot.min_ready_s):
@@ -265,13 +265,15 @@ class StatefulSetReconciler:
         updated = [
             pod
             for pod in owned
-            if _get_revision(pod) == snapshot.update_revision and not pods.is_terminating(pod)
+            if revisions.get_hash(pod) == snapshot.update_revision and not pods.is_terminating(pod)
         ]
         current = snapshot.current_revision
         complete = len(updated) == snapshot.replicas == len(ready) == len(owned)
         if snapshot.strategy == "RollingUpdate" and complete:
             current = snapshot.update_revision
-        at_current = [pod for pod in owned if _get_revision(pod) == current and not pods.is_terminating(pod)]
+        at_current = [
+            pod for pod in owned if revisions.get_hash(pod) == current and not pods.is_terminating(pod)
+        ]
         status = {
             "observedGeneration": snapshot.obj["metadata"].get("generation", 1),
             "replicas": len(owned),
@@ -285,7 +287,7 @@ class StatefulSetReconciler:
         latest = self._registry.find(RESOURCE, snapshot.namespace, snapshot.name)
         if latest is not None and latest.uid == snapshot.obj["metadata"]["uid"]:
             pods.set_status(self._registry, RESOURCE, latest.decode(), status)
-        in_use = {_get_revision(pod) for pod in owned} | {current, snapshot.update_revision}
+        in_use = {revisions.get_hash(pod) for pod in owned} | {current, snapshot.update_revision}
         revisions.prune(self._registry, snapshot.obj, in_use)
 
 
@@ -293,8 +295,3 @@ def _parse_ordinal(obj: Object, pod: str) -> int | None:
     """Returns the ordinal in a pod's name, or None if the set could not have created that name."""
     match = re.fullmatch(re.escape(obj["metadata"]["name"]) + r"-(\d+)", pod)
     return int(match.group(1)) if match else None
-
-
-def _get_revision(pod: Object) -> str:
-    """Returns the value of the pod's revision hash label, or an empty string if it has none."""
-    return str(get_labels(pod).get(revisions.HASH_LABEL, ""))
