@@ -2,6 +2,7 @@
 
 import statistics
 import time
+from collections import Counter
 from collections.abc import Sequence
 from random import Random
 
@@ -11,7 +12,6 @@ from side_by_side.targets import Verdict
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Partitioning, PartitioningType
 from faultlab.systems.sharding.placement.assign import assign
-from faultlab.systems.sharding.placement.counting import count_keys_per_shard
 from faultlab.systems.sharding.placement.partition import make_initial_regions, make_token_space
 from faultlab.systems.sharding.placement.plan import rebalance
 from faultlab.systems.sharding.placement.shard_map import Node, Shard, ShardMap
@@ -59,7 +59,7 @@ def _round(partitioning: Partitioning, keys: Sequence[bytes]) -> dict[str, float
     regions = make_initial_regions(partitioning, SHARDS, keys[:10_000])
     lap("divide")
     store = ShardMap(1, make_token_space(partitioning), regions, {}, nodes)
-    loads = count_keys_per_shard(store, keys)
+    loads = Counter(map(store.make_shard_finder(), keys))
     lap("count the keys")
     placed = assign(range(1, SHARDS + 1), nodes, REPLICAS, loads=loads)
     lap("place the shards")
