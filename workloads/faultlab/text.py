@@ -1,6 +1,6 @@
 """Plurals and lists, for the sentences of the operator, the course and the command line."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 
 def pluralize(count: int, singular: str, plural: str = "") -> str:
@@ -26,3 +26,14 @@ def join_names(names: Iterable[object], *, limit: int | None = None) -> str:
     if len(texts) < 2:
         return "".join(texts)
     return f"{', '.join(texts[:-1])} and {texts[-1]}"
+
+
+def join_clauses(clauses: Sequence[str], limit: int, separator: str = "; ") -> str:
+    """Joins the first `limit` clauses, and counts the rest: `a; b; and 3 more`."""
+    rest = f"{separator}and {len(clauses) - limit} more" if len(clauses) > limit else ""
+    return separator.join(clauses[:limit]) + rest
+
+
+def format_error(error: BaseException) -> str:
+    """Returns the error's message, or the name of its class if it has none, as a timeout does."""
+    return str(error) or type(error).__name__

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from faultlab.course.mechanism import Cell, Lane, Panel, Table, Timeline, Tone, make_row
-from faultlab.history.operations import CAS_MISMATCH
+from faultlab.history.operations import was_served
 from faultlab.text import format_count
 from faultlab_operator.course.followed_key import has_store_history
 from faultlab_operator.judge.lost_writes import check_durability
@@ -106,11 +106,7 @@ class ClientPanels:
                 if operation.last_member == member and operation.completed is not None
             ]
             # A compare-and-set that found another value was answered properly.
-            served = [
-                operation
-                for operation in member_operations
-                if operation.outcome == "ok" or operation.error == CAS_MISMATCH
-            ]
+            served = [operation for operation in member_operations if was_served(operation)]
             writes = sum(operation.is_write for operation in served)
             side = Cell(text="cut off", tone="warn") if member in cut_off else Cell()
             counts = (writes, len(served) - writes, len(member_operations) - len(served))

@@ -8,7 +8,7 @@ from typing import Final
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.course.run import Message
 from faultlab.course.texts import format_duration
-from faultlab.history.operations import CAS_MISMATCH, Operation
+from faultlab.history.operations import Operation, was_served
 from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.course.step_builder import StepBuilder
@@ -216,7 +216,7 @@ def _narrate_tally(operations: Sequence[Operation], from_ns: int, until_ns: int)
         if operation.start < from_ns or operation.completed is None or operation.completed > at_ns:
             continue
         noun = _name_operation(operation)
-        if operation.outcome == "ok" or operation.error == CAS_MISMATCH:
+        if was_served(operation):
             served.setdefault(operation.last_member or "the system", Counter())[noun] += 1
         else:
             failed[noun] += 1

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from faultlab.history.operations import CAS_MISMATCH, Operation
+from faultlab.history.operations import Operation, was_served
 from faultlab.history.totals import compute_totals
 
 NO_CAPACITY: Final = "BUSY"
@@ -25,6 +25,6 @@ def compute_served_share(operations: Sequence[Operation], missed: int = 0) -> fl
     for operation in operations:
         if run_totals.last_write_ns is None or operation.start <= run_totals.last_write_ns:
             offered += 1
-            answered += operation.outcome == "ok" or operation.error == CAS_MISMATCH
+            answered += was_served(operation)
             refused += (operation.error or "").startswith(NO_CAPACITY)
     return answered / offered if refused else None

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
+from faultlab.text import join_clauses
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.runs.record import RunRecord
@@ -26,10 +27,8 @@ def select_required(
 
 def describe_members(problems: Mapping[str, str]) -> str:
     """Formats members with their problems, as in `db-0 (it is not ready)`; empty if there are none."""
-    described = [f"{member} ({problems[member]})" for member in sorted(problems)[:MAX_DESCRIBED]]
-    if len(problems) > MAX_DESCRIBED:
-        described.append(f"and {len(problems) - MAX_DESCRIBED} more")
-    return ", ".join(described)
+    described = [f"{member} ({problems[member]})" for member in sorted(problems)]
+    return join_clauses(described, MAX_DESCRIBED, ", ")
 
 
 def find_recovery_doubts(record: RunRecord) -> list[Reason]:

@@ -17,6 +17,7 @@ from typing import Any, Final, Self
 
 import aiohttp
 
+from faultlab.text import format_error
 from faultlab_kube import wire
 from faultlab_kube.credentials import Credential, CredentialsError
 from faultlab_kube.objects import format_labels, get_status
@@ -340,7 +341,7 @@ class KubeClient:
             raise Unavailable(
                 0,
                 "NoAnswer",
-                f"{method} {path}: no answer from the API server: {str(error) or type(error).__name__}",
+                f"{method} {path}: no answer from the API server: {format_error(error)}",
             ) from error
         if not 200 <= response.status < 300:
             raise _to_kube_error(method, path, response)

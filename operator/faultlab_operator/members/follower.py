@@ -18,6 +18,7 @@ from faultlab.contract.addresses import format_url_host
 from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab.contract.run import MemberView
+from faultlab.text import format_error
 from faultlab_operator.common.times import format_time
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.members.changes import ChangeDetector
@@ -118,7 +119,7 @@ class MemberFollower:
             async with asyncio.timeout(POLL_TIMEOUT_S):
                 return await self.fetch_status(self.name, self.address)
         except (OSError, TimeoutError) as error:
-            raise MemberUnreachable(f"{self.name}: {str(error) or type(error).__name__}") from error
+            raise MemberUnreachable(f"{self.name}: {format_error(error)}") from error
         except MemberUnreachable:
             raise
         except Exception as error:  # a bug in one system's poll must not stop the follower
@@ -136,7 +137,7 @@ class MemberFollower:
                     raise MemberUnreachable(f"{self.name}: /status answered {response.status}")
                 return self._decode(body)
         except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError) as error:
-            raise MemberUnreachable(f"{self.name}: /status: {str(error) or type(error).__name__}") from error
+            raise MemberUnreachable(f"{self.name}: /status: {format_error(error)}") from error
 
     async def refresh(self) -> bool:
         """Polls the status now, updates `view`, and returns whether the member answered.

@@ -9,6 +9,7 @@ import msgspec
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.member import EXPIRED_HEADER, MemberEvent
 from faultlab.contract.wording import add_missing_message
+from faultlab.text import format_error
 from faultlab_operator.errors import MemberUnreachable
 
 MAX_LINE_BYTES: Final = 256 * 1024
@@ -43,7 +44,7 @@ async def stream_member_events(
             async for data in _iter_data_lines(response.content):
                 yield with_earlier_facts(add_missing_message(_decode(data)))
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError, ValueError) as error:
-        raise MemberUnreachable(f"{url}: {str(error) or type(error).__name__}") from error
+        raise MemberUnreachable(f"{url}: {format_error(error)}") from error
 
 
 async def _iter_data_lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:

@@ -264,3 +264,8 @@ def _build_malformed_error(number: int, event: Event, reason: str) -> HistoryErr
     """Returns a HistoryError that names the event, its process and its call, followed by `reason`."""
     what = f"{event.type} {event.f}" + (f" {event.key}" if event.key is not None else "")
     return HistoryError(f"event {number} (process {event.process}, {what}): {reason}", number)
+
+
+def was_served(operation: Operation) -> bool:
+    """Returns whether the system did what it was asked. A cas that found another value counts as served."""
+    return operation.outcome == "ok" or operation.error == CAS_MISMATCH

@@ -12,7 +12,7 @@ import statistics
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_clauses, join_names
 from faultlab_chaos.contract import effects, traffic
 from faultlab_chaos.contract.traffic import Arrival
 from faultlab_chaos.contract.wire import PER_POD_MS, PodRef
@@ -123,8 +123,7 @@ async def _prove_among(
     if active:
         problems += await _find_missing_effects(agents, fault, hit, arrivals)
     if problems:
-        more = f"; and {len(problems) - 4} more" if problems[4:] else ""
-        return Proof(False, "; ".join(problems[:4]) + more)
+        return Proof(False, join_clauses(problems, 4))
 
     skipped = _describe_unprobed(fault_edges, control_edges, silent, active)
     if not active:

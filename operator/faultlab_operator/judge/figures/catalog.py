@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.run import RunEvent
-from faultlab.history.operations import CAS_MISMATCH, Operation
+from faultlab.history.operations import Operation, was_served
 from faultlab.history.table import select_started_between
 from faultlab.text import format_count
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
@@ -55,15 +55,10 @@ class PeriodFigure(NamedTuple):
     """Whether the operator has to record the members' samples for it."""
 
 
-def _was_served(operation: Operation) -> bool:
-    """Returns whether the operation succeeded, or was a compare-and-set that found another value."""
-    return operation.outcome == "ok" or operation.error == CAS_MISMATCH
-
-
 def _measure_throughput(period: Period) -> tuple[float, str]:
     """Returns the rate per second of operations begun and served within the period, and a clause."""
     begun = select_started_between(period.operations, period.start_ns, period.end_ns)
-    count = sum(_was_served(op) and (op.completed or 0) < period.end_ns for op in begun)
+    count = sum(was_served(op) and (op.completed or 0) < period.end_ns for op in begun)
     rate = count * NS_PER_S / (period.end_ns - period.start_ns)
     return rate, f"clients completed {rate:,.0f} operations/s"
 
@@ -74,7 +69,7 @@ def _measure_latency(period: Period) -> tuple[float, str]:
     Raises Unmeasurable if none was served.
     """
     begun = select_started_between(period.operations, period.start_ns, period.end_ns)
-    latencies = [(op.completed or 0) - op.due for op in begun if _was_served(op)]
+    latencies = [(op.completed or 0) - op.due for op in begun if was_served(op)]
     if not latencies:
         raise Unmeasurable("no operation succeeded in this period")
     median_ms = median_low(latencies) / NS_PER_MS
@@ -87,7 +82,7 @@ def _measure_error_rate(period: Period) -> tuple[float, str]:
     Raises Unmeasurable if none began.
     """
     served = Counter(
-        map(_was_served, select_started_between(period.operations, period.start_ns, period.end_ns))
+        map(was_served, select_started_between(period.operations, period.start_ns, period.end_ns))
     )
     if not served:
         raise Unmeasurable("no operation began in this period")

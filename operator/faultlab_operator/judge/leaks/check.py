@@ -12,7 +12,7 @@ from typing import Final
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.table import select_started_between
-from faultlab.text import format_count, join_names
+from faultlab.text import format_count, join_clauses, join_names
 from faultlab_operator.common.formatting import format_duration, format_quantity
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.common.workloads import abbreviate_names
@@ -201,9 +201,7 @@ def _format_change(growth: Growth) -> str:
 
 def _join(clauses: Sequence[str]) -> str:
     """Joins the first MAX_NAMED distinct clauses with semicolons, and counts the rest."""
-    distinct = list(dict.fromkeys(clauses))
-    rest = f"; and {len(distinct) - MAX_NAMED} more" if len(distinct) > MAX_NAMED else ""
-    return "; ".join(distinct[:MAX_NAMED]) + rest
+    return join_clauses(list(dict.fromkeys(clauses)), MAX_NAMED)
 
 
 def _make_unknown(message: str, *, busy_machine: bool = False) -> CheckRecord:

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from faultlab.contract.timeouts import DEFAULT_TIMEOUT_MS, Timeouts, route_of
 from faultlab.contract.users import KEEP_ALIVE_RACE, UNCLASSIFIED, USER_STOPPED
 from faultlab.history.events import Event, EventType
-from faultlab.history.operations import CAS_MISMATCH, REQUEST, Operation, Outcome
+from faultlab.history.operations import REQUEST, Operation, Outcome, was_served
 from faultlab.history.table import once_per_run, select_started_between
 from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
@@ -338,7 +338,7 @@ def _get_end_in_period(operation: Operation, period: Period) -> tuple[int, bool]
 
 def _get_failure_kind(operation: Operation) -> str:
     """Returns one of `FAILURE_KINDS`, or an empty string for a success."""
-    if operation.outcome == "ok" or operation.error == CAS_MISMATCH:
+    if was_served(operation):
         return ""
     kind = (operation.error or "").partition(":")[0]
     if kind in FAILURE_KINDS:

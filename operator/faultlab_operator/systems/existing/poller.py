@@ -8,6 +8,7 @@ import aiohttp
 
 from faultlab.contract.addresses import format_host_port
 from faultlab.contract.member import MemberStatus
+from faultlab.text import format_error
 from faultlab_operator.systems.existing import redis, tls
 from faultlab_operator.systems.existing.etcd import EtcdClient
 from faultlab_operator.systems.existing.problem import Unsuitable
@@ -171,7 +172,7 @@ class StatusPoller:
                 raise problem from error
             if not isinstance(error, aiohttp.ClientError):
                 raise
-            raise OSError(str(error) or type(error).__name__) from error
+            raise OSError(format_error(error)) from error
 
     def _resolve_leader(self, name: str, server_status: ServerStatus) -> str | None:
         """Returns the name of the member's leader; None until that leader has been polled.
@@ -205,4 +206,4 @@ def _describe_error(error: Exception) -> str:
     """Returns `connection refused`, or else the error's message, or its type's name if it has none."""
     if isinstance(error, ConnectionRefusedError):
         return "connection refused"
-    return str(error) or type(error).__name__
+    return format_error(error)

@@ -12,6 +12,7 @@ from faultlab.contract.member import (
     TransferReply,
     TransferRequest,
 )
+from faultlab.text import format_error
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 
 MAX_TIMEOUT_S: Final = 10.0
@@ -79,7 +80,7 @@ async def _post(http: aiohttp.ClientSession, url: str, token: str, body: bytes, 
                 raise _to_refusal_error(url, response.status, reply)
             return reply
     except (aiohttp.ClientError, OSError, TimeoutError) as error:
-        raise MemberUnreachable(f"{url}: {str(error) or type(error).__name__}") from error
+        raise MemberUnreachable(f"{url}: {format_error(error)}") from error
 
 
 def _to_refusal_error(url: str, status: int, body: bytes) -> MemberRefused:

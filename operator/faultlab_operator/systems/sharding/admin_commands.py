@@ -7,6 +7,7 @@ import msgspec
 
 from faultlab.contract.member import KEY_HEADER
 from faultlab.contract.sharding import SettingsReply, StoreSettings
+from faultlab.text import format_error
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 
 TIMEOUT_S: Final = 5.0
@@ -37,7 +38,7 @@ async def send_settings(
                 raise MemberRefused(f"{url}: {detail or response.status}", response.status, None)
             reply = _decode(body)
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError) as error:
-        raise MemberUnreachable(f"{url}: {str(error) or type(error).__name__}") from error
+        raise MemberUnreachable(f"{url}: {format_error(error)}") from error
     if response.status == 409:
         raise MemberRefused(f"{url}: another node leads", response.status, reply.leader)
     return reply

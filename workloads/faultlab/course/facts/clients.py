@@ -13,7 +13,7 @@ from faultlab.checker.values import freeze
 from faultlab.course.facts import Fact
 from faultlab.course.run import Series, Value
 from faultlab.history.events import Event
-from faultlab.history.operations import CAS_MISMATCH, Operation
+from faultlab.history.operations import Operation, was_served
 
 FACTS: Final = (
     Fact("fault_s", "s", "Duration of the fault"),
@@ -89,11 +89,11 @@ def _compute_counts_and_latencies(
         during = [op for op in operations if fault[0] <= op.start and _get_completed_ns(op) <= fault[1]]
     facts: dict[str, Value] = {}
     for suffix, subset in (("", operations), ("_in_fault", during)):
-        answered = sum(map(_was_answered, subset))
+        answered = sum(map(was_served, subset))
         facts[f"{kind}s_ok{suffix}"] = answered
         facts[f"{kind}s_failed{suffix}"] = len(subset) - answered
     for suffix, subset in (("", before), ("_in_fault", during)):
-        if latencies := [_get_completed_ns(op) - op.start for op in subset if _was_answered(op)]:
+        if latencies := [_get_completed_ns(op) - op.start for op in subset if was_served(op)]:
             facts[f"{kind}_ms{suffix}"] = round(median(latencies) / 1e6, 1)
     return facts
 
@@ -132,16 +132,11 @@ def _get_completed_ns(operation: Operation) -> int:
     return operation.completed
 
 
-def _was_answered(operation: Operation) -> bool:
-    """Returns whether an operation was served, which includes a compare-and-set that found another value."""
-    return operation.outcome == "ok" or operation.error == CAS_MISMATCH
-
-
 def _find_longest_gap_ns(operations: Sequence[Operation]) -> int:
     """Returns the longest time without a success, from the first request to the end of the last."""
     if not operations:
         return 0
-    successes = [_get_completed_ns(operation) for operation in operations if _was_answered(operation)]
+    successes = [_get_completed_ns(operation) for operation in operations if was_served(operation)]
     ends = [min(operation.start for operation in operations), max(map(_get_completed_ns, operations))]
     return max(later - earlier for earlier, later in pairwise(sorted(successes + ends)))
 

@@ -22,6 +22,7 @@ from typing import Protocol, cast
 import msgspec
 
 from faultlab.contract.addresses import format_host_port
+from faultlab.text import format_error
 
 from ..errors import ProtocolError
 from ..logical_clocks import LogicalClocks, encode_clocks
@@ -349,7 +350,7 @@ class PeerLink:
 
     def _log_failure(self, error: Exception) -> None:
         """Logs why dialling failed, unless the reason is the same as last time."""
-        reason = str(error) or type(error).__name__
+        reason = format_error(error)
         if reason != self._last_failure:
             self._last_failure = reason
             log.info("cannot reach %s at %s: %s", self.peer, format_host_port(*self._address), reason)

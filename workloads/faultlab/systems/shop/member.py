@@ -9,6 +9,7 @@ from faultlab.contract.facts import Facts
 from faultlab.contract.member import Weight
 from faultlab.contract.shop import Settings
 from faultlab.runtime.hosted.protocol import CallResult, MemberContext, Message, ProtocolRole
+from faultlab.text import format_error
 
 from .tasks import Task, Tasks
 from .work_log import WorkLog
@@ -100,7 +101,7 @@ class Member(ProtocolRole[DurableState]):
         """
         result: CallResult = await self.tasks.wait(("call", self.call(server, command)))
         if result.error is not None:
-            reason = (str(result.error) or type(result.error).__name__).splitlines()[0]
+            reason = format_error(result.error).splitlines()[0]
             raise Unavailable(f"{server}: {reason}")
         return result.result
 

@@ -85,7 +85,6 @@ class RaftPlayground(Playground):
         self._roles: dict[str, str] = {}
         self._campaigns: dict[str, int] = {}
         """The term of each member's latest election."""
-        self._voters = self.simulation.options.names
         self._acknowledged: list[tuple[bytes, int]] = []
         """Each acknowledged write's command, and the term in which it was acknowledged."""
         self._always_connected: dict[str, set[str]] = {}

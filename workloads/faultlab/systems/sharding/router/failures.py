@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from faultlab.runtime.resp.encoder import error_line
+from faultlab.text import join_clauses
 
 MAX_NAMED_SHARDS = 4
 
@@ -50,9 +51,8 @@ def format_write_failure(failures: Sequence[Failure], shard_count: int) -> str:
 
 def _list_failures(failures: Sequence[Failure], shard_count: int) -> str:
     """Returns a text that counts the failed shards and quotes up to `MAX_NAMED_SHARDS` of their errors."""
-    named = "; ".join(f"{shard}: {error[1:]}" for shard, error in failures[:MAX_NAMED_SHARDS])
-    more = f"; and {len(failures) - MAX_NAMED_SHARDS} more" if len(failures) > MAX_NAMED_SHARDS else ""
-    return f"{len(failures)} of {shard_count} shards did not answer ({named}{more})"
+    named = join_clauses([f"{shard}: {error[1:]}" for shard, error in failures], MAX_NAMED_SHARDS)
+    return f"{len(failures)} of {shard_count} shards did not answer ({named})"
 
 
 def _get_error_code(failure: Failure) -> str:
