@@ -44,6 +44,7 @@ from faultlab_operator.resources.base import (
     StatusName,
     Text,
     Time,
+    find_condition,
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
@@ -422,7 +423,7 @@ class FaultStatus(_OrderedModel, Status):
 
     def condition(self, name: str) -> Condition:
         """Returns the condition of this type. If it was never set, it is Unknown and has no reason."""
-        found = next((condition for condition in self.conditions if condition.type == name), None)
+        found = find_condition(self.conditions, name)
         return found or Condition(type=name, status="Unknown", reason="")
 
     def is_true(self, name: str) -> bool:

@@ -4,7 +4,7 @@ from datetime import datetime
 
 from faultlab.masking import mask_text
 from faultlab_operator.common.times import format_time
-from faultlab_operator.resources.base import Condition
+from faultlab_operator.resources.base import Condition, find_condition
 
 
 def set_condition(
@@ -23,7 +23,7 @@ def set_condition(
     last.
     """
     text = {True: "True", False: "False", None: "Unknown"}[status]
-    before = next((condition for condition in conditions if condition.type == kind), None)
+    before = find_condition(conditions, kind)
     since = before.last_transition_time if before is not None and before.status == text else format_time(now)
     new = Condition(
         type=kind,

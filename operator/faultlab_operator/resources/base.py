@@ -272,3 +272,13 @@ class Column:
 
 
 AGE: Final = Column("Age", ".metadata.creationTimestamp", "date")
+
+
+def find_condition(conditions: Iterable[Condition], kind: str) -> Condition | None:
+    """Returns the condition of type `kind`, or None."""
+    return next((condition for condition in conditions if condition.type == kind), None)
+
+
+def cel_has_any(*fields: str) -> str:
+    """Returns the CEL expression that any of these fields is set."""
+    return f"({' || '.join(f'has(self.{field})' for field in fields)})"

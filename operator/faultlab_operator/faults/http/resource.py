@@ -21,7 +21,7 @@ from faultlab_operator.faults.resource import (
     TargetedStatus,
 )
 from faultlab_operator.faults.selectors import LabelValue
-from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Text, pattern_field
+from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Text, cel_has_any, pattern_field
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 
 MAX_RELAYS: Final = 64
@@ -137,11 +137,6 @@ class HttpDelay(Model):
     )
 
 
-def _has_any(*fields: str) -> str:
-    """Returns the CEL expression that any of these fields is set."""
-    return f"({' || '.join(f'has(self.{field})' for field in fields)})"
-
-
 class HttpFaultSpec(TargetedSpec):
     """Which requests to which pods are affected, and how. For HTTP/1.1, HTTP/2 and gRPC without TLS."""
 
@@ -203,17 +198,17 @@ class HttpFaultSpec(TargetedSpec):
     rules: ClassVar[tuple[Rule, ...]] = (
         *TargetedSpec.rules,
         Rule(
-            f"self.reset || {_has_any('statusCode', 'grpcStatus', 'body', 'patch', 'headers', 'delay')}",
+            f"self.reset || {cel_has_any('statusCode', 'grpcStatus', 'body', 'patch', 'headers', 'delay')}",
             "an HTTP fault needs an effect: write statusCode, grpcStatus, delay, reset, body, patch or "
             "headers, for example statusCode: 503",
         ),
         Rule(
-            f"!self.reset || !{_has_any('statusCode', 'grpcStatus', 'body', 'patch', 'headers')}",
+            f"!self.reset || !{cel_has_any('statusCode', 'grpcStatus', 'body', 'patch', 'headers')}",
             "after a reset no answer arrives: write reset alone or with delay, and a second fault for the "
             "other effects",
         ),
         Rule(
-            f"!has(self.patch) || !{_has_any('statusCode', 'grpcStatus', 'body')}",
+            f"!has(self.patch) || !{cel_has_any('statusCode', 'grpcStatus', 'body')}",
             "patch changes the real body, which statusCode, grpcStatus and body replace: write only one",
         ),
         Rule(

@@ -12,7 +12,7 @@ from faultlab_operator.common.edges import MAX_LISTED, SourcesByTarget, group_so
 from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.network import effects
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, FaultSpec, Side, TargetedStatus
-from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Text, pattern_field
+from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Text, cel_has_any, pattern_field
 from faultlab_operator.resources.duration import Duration
 
 MAX_COUNTS: Final = 256
@@ -29,11 +29,6 @@ Host = Annotated[
     ),
 ]
 Network = Annotated[str, Field(max_length=49)]
-
-
-def _has_any(*fields: str) -> str:
-    """Returns the CEL expression that any of these fields is set."""
-    return f"({' || '.join(f'has(self.{field})' for field in fields)})"
 
 
 class NetworkFaultSpec(FaultSpec):
@@ -97,37 +92,37 @@ class NetworkFaultSpec(FaultSpec):
     rules: ClassVar[tuple[Rule, ...]] = (
         *FaultSpec.rules,
         Rule(
-            _has_any(*_PACKET_EFFECTS, "dns"),
+            cel_has_any(*_PACKET_EFFECTS, "dns"),
             f"a network fault needs an effect: write one or more of {', '.join(_PACKET_EFFECTS)} or dns, for "
             "example delay: {time: 100ms}",
         ),
         Rule(
-            _has_any("between", "of", "mode"),
+            cel_has_any("between", "of", "mode"),
             "a network fault needs a target: write for example of: {role: leader}, "
             "between: [{role: leader}, {role: follower}] or mode: all",
         ),
         Rule(
-            f"!has(self.between) || !{_has_any('of', 'towards')}",
+            f"!has(self.between) || !{cel_has_any('of', 'towards')}",
             "between names both sides: leave of and towards out",
         ),
         Rule(
-            f"self.peers != 'clients' || !{_has_any('between', 'towards')}",
+            f"self.peers != 'clients' || !{cel_has_any('between', 'towards')}",
             "with peers: clients there are no members at the other end: write of without towards or between",
         ),
         Rule(
             "!has(self.dns) || (self.peers == 'members' && "
-            f"!{_has_any(*_PACKET_EFFECTS, 'between', 'towards', 'direction', 'ports')})",
+            f"!{cel_has_any(*_PACKET_EFFECTS, 'between', 'towards', 'direction', 'ports')})",
             "dns acts on the lookups of some members, not on links: write only of and dns, and a second "
             "fault for other effects",
         ),
         Rule(
             "!has(self.externalHosts) || (self.peers == 'members' && "
-            f"!{_has_any('between', 'towards', 'dns')})",
+            f"!{cel_has_any('between', 'towards', 'dns')})",
             "externalHosts are the other end of the links: leave between, towards, peers and dns out, and "
             "write a second fault for them",
         ),
         Rule(
-            f"!has(self.externalHosts) || !{_has_any('duplicate', 'corrupt', 'reset')} || "
+            f"!has(self.externalHosts) || !{cel_has_any('duplicate', 'corrupt', 'reset')} || "
             "(has(self.direction) && self.direction == 'in')",
             "the lab sends no packets of its own making to a host outside the cluster: with duplicate, "
             "corrupt or reset, write direction: in",

@@ -10,7 +10,7 @@ from faultlab_operator.children.status_types import ConditionValue, StatusEvent
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.errors import Blocked
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.resources.base import Condition
+from faultlab_operator.resources.base import Condition, find_condition
 from faultlab_operator.systems.existing.poller import ExternalStatus
 from faultlab_operator.systems.existing.problem import NO_ENDPOINTS, NO_SERVICE, Unsuitable
 from faultlab_operator.systems.existing.resource import (
@@ -167,7 +167,7 @@ def derive_status_events(before: ExistingSystemStatus, after: ExistingSystemStat
 
 
 def _get_accepted_condition(status: ExistingSystemStatus) -> Condition | None:
-    return next((condition for condition in status.conditions if condition.type == ACCEPTED), None)
+    return find_condition(status.conditions, ACCEPTED)
 
 
 def _compute_accepted_condition(

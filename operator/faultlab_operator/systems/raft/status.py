@@ -8,7 +8,7 @@ from faultlab.contract.member import ConfigurationStatus
 from faultlab_operator.children.status_types import ConditionValue, StatusEvent
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.kube.conditions import has_condition, set_condition
-from faultlab_operator.resources.base import Condition
+from faultlab_operator.resources.base import Condition, find_condition
 from faultlab_operator.systems.raft.children import build_raft_selector
 from faultlab_operator.systems.raft.membership.conditions import (
     BLOCKED,
@@ -48,7 +48,7 @@ def build_cluster_status(
     """
     selector = ",".join(f"{label}={value}" for label, value in sorted(build_raft_selector(cluster).items()))
     rolled_out = _compute_rolled_out_condition(
-        members, _find_condition(cluster.status.conditions, "RolledOut"), now
+        members, find_condition(cluster.status.conditions, "RolledOut"), now
     )
     settled = compute_membership_condition(cluster, outcome)
     serving = _compute_serving_condition(summary, members)
@@ -100,13 +100,13 @@ def _add_membership_state(member: MemberStatus, configuration: ConfigurationStat
 
 def is_rolled_out(status: RaftClusterStatus) -> bool:
     """Returns whether the status says that every member runs the current template."""
-    reported = _find_condition(status.conditions, "RolledOut")
+    reported = find_condition(status.conditions, "RolledOut")
     return reported is not None and reported.status == "True"
 
 
 def derive_rollout_event(before: RaftClusterStatus, after: RaftClusterStatus) -> StatusEvent | None:
     """Returns an Event if a rollout began, stalled or finished. A first start is no rollout."""
-    old, new = (_find_condition(status.conditions, "RolledOut") for status in (before, after))
+    old, new = (find_condition(status.conditions, "RolledOut") for status in (before, after))
     if old is None or new is None or (old.status, old.reason) == (new.status, new.reason):
         return None
     if new.reason == STUCK:
@@ -217,8 +217,3 @@ def _count_pods(members: Sequence[RolloutMember]) -> int:
 def _count_updated(members: Sequence[RolloutMember]) -> int:
     """Returns how many members have a running pod with the current template."""
     return sum(member.pod == "there" and member.running and not member.stale for member in members)
-
-
-def _find_condition(conditions: Sequence[Condition], kind: str) -> Condition | None:
-    """Returns the condition whose type is `kind`, or None."""
-    return next((condition for condition in conditions if condition.type == kind), None)

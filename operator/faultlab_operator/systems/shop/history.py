@@ -13,6 +13,7 @@ from faultlab.contract.shop import Books, Entry, OrderRow, Settings
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.systems.contract import SystemRun
+from faultlab_operator.systems.replicas import is_expected
 from faultlab_operator.systems.shop.plan import flatten_settings
 from faultlab_operator.systems.shop.resource import OrderProcessingSpec
 
@@ -148,10 +149,7 @@ class ShopRun:
 
     def is_expected(self, check: str, anomaly: str) -> bool:
         """Returns whether the scenario expects this check or its anomaly."""
-        return any(
-            expectation.get("check") == check or expectation.get("anomaly") == anomaly
-            for expectation in self.run.expect
-        )
+        return is_expected(self.run, check, anomaly)
 
     def to_history_ns(self, wall_us: int) -> int:
         """Converts a time in the books, in microseconds since the epoch, to the history's clock."""

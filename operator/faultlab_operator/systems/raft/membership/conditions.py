@@ -7,7 +7,7 @@ from typing import Final
 from faultlab.contract.member import ConfigurationStatus, RaftStatus
 from faultlab.text import pluralize
 from faultlab_operator.children.status_types import ConditionValue, StatusEvent
-from faultlab_operator.resources.base import Condition
+from faultlab_operator.resources.base import Condition, find_condition
 from faultlab_operator.systems.raft.children import Membership
 from faultlab_operator.systems.raft.membership.configuration import get_names, has_exactly_voters
 from faultlab_operator.systems.raft.membership.plan import get_initial_size, list_desired_members, must_wait
@@ -175,7 +175,7 @@ def _format_pod_count(surplus: int) -> str:
 
 def _get_settled_condition(status: RaftClusterStatus) -> Condition | None:
     """Returns the status's condition `MembershipSettled`, or None."""
-    return next((condition for condition in status.conditions if condition.type == SETTLED), None)
+    return find_condition(status.conditions, SETTLED)
 
 
 def _get_ids(members: Iterable[ConfigurationMember]) -> set[str]:
