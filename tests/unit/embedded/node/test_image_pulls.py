@@ -326,6 +326,16 @@ def test_pods_report_pulls_substitutions_and_failures(
         spec = {"container": {"image": f"{SHOP}:1.3"}, "restartPolicy": "Always"}
         api.run("near", ["sh", "-c", "shop; sleep 60"], labels={REPLACEABLE_TAG: "1.3"}, **spec)
         api.run("strict", ["shop"], **spec)
+        container = {"name": "c", "image": f"{SHOP}:1.3", "command": ["sleep", "60"]}
+        template = {"metadata": {"labels": {"app": "set"}}, "spec": {"containers": [container]}}
+        stateful_set = {
+            "apiVersion": "apps/v1",
+            "kind": "StatefulSet",
+            "metadata": {"name": "set", "labels": {REPLACEABLE_TAG: "1.3"}},
+            "spec": {"serviceName": "set", "selector": {"matchLabels": {"app": "set"}}, "template": template},
+        }
+        api.call("POST", "/apis/apps/v1/namespaces/default/statefulsets", stateful_set)
+        wait_until(lambda: api.phase("set-0") == "Running", "the StatefulSet's label counts for its pod")
         api.run("missing", [], container={"image": "valkey/valkey:9"})
         wait_until(
             lambda: api.phase("near") == "Running" and api.logs("near").startswith("1.2.10 "), within_s=60
