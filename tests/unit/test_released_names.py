@@ -2,7 +2,8 @@
 
 `released_names.json` is the output of `tests.support.released_names` for the latest release. A `serialized`
 subject only says where to find a class, so update the subject when you move or rename the class. Delete a
-subject only with a class whose instances were never stored or sent. Never edit the names themselves.
+subject only with a class whose instances were never stored or sent. Remove a name only together with
+its upgrade step in CHANGELOG.md.
 """
 
 import json

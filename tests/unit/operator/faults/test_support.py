@@ -10,6 +10,7 @@ import pytest
 from rich.console import Console
 
 from faultlab_chaos.agent.capabilities import _run_check
+from faultlab_chaos.contract.signing import Response
 from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.contract import CapabilityCheck
@@ -56,11 +57,11 @@ class Cluster(Agents):
         found = tuple(Capability(name, name != lacks, f"no {name}", f"get {name}") for name in known)
         self.answers[node] = Capabilities("0.3.0", "6.1", found)
 
-    async def _send(self, _method: str, node: str, *_request: Any) -> tuple[int, bytes]:
+    async def _send(self, _method: str, node: str, *_request: Any) -> Response:
         self.get_address(node)
         if node not in self.answers:
             raise AgentError(f"the agent of node {node} cannot be reached")
-        return 200, msgspec.json.encode(self.answers[node])
+        return Response(200, msgspec.json.encode(self.answers[node]), "")
 
     async def doctor(self, output: Output = Output.table) -> tuple[int, str]:
         report = await FaultSupportReport(SimpleNamespace(kube=self.kube), self).report()

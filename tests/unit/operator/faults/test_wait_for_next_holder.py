@@ -39,7 +39,7 @@ class LockLab(SteppedLab):
         self.members.views = {status.member: MemberView(status.member, True, status)}
 
     def take_over(self, lock: str) -> None:
-        self.tell_guard("ENTER", lock, f"locks-{lock}-clients/0-1", "", "0")
+        self.tell_guard("ENTER", lock, f"locks-{lock}-clients/0-1", "", "2000")
         self.tell_guard("LEAVE", lock, f"locks-{lock}-clients/0-1")
 
     async def pause_holders(self, lease: str = "2s", **spec: Any) -> Key:
