@@ -376,7 +376,8 @@ def test_a_later_write_does_not_cut_off_a_synchronous_one_that_is_still_under_wa
 
 def test_the_worker_and_the_contract_agree() -> None:
     assert unsynced.MAX_REPORTED == wire.MAX_UNFOLLOWED
-    assert get_args(wire.UnfollowedReason) == (unsynced.MAPPED, unsynced.IO_URING, unsynced.UNREADABLE)
+    reasons = (unsynced.MAPPED, unsynced.IO_URING, unsynced.UNREADABLE, unsynced.OUTSIDE_PATH)
+    assert get_args(wire.UnfollowedReason) == reasons
 
 
 @pytest.mark.parametrize(("bound", "limit"), [("MAX_FILES", 2), ("MAX_BYTES", 5 * len(OLD) // 2)])
