@@ -193,7 +193,8 @@ def test_the_judge_the_report_and_the_phases_name_no_part_of_a_fault() -> None:
 
     found = set()
     for path in OPERATOR.rglob("*.py"):
-        if {OPERATOR / "faults" / "http", OPERATOR / "systems"} & {*path.parents}:
+        is_declaration = path.match("faults/*/doubts.py")
+        if is_declaration or {OPERATOR / "faults" / "http", OPERATOR / "systems"} & {*path.parents}:
             continue
         if _code_matches(path, named):
             found.add(str(path.relative_to(OPERATOR)))

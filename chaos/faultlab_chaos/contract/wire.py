@@ -208,7 +208,7 @@ class DiskInjection(TracedInjection, frozen=True, tag="disk"):
     every_ms: int = 0
     """The interval at which more bits are flipped; 0 for once."""
     volumes: dict[str, tuple[str, ...]] = {}
-    """By pod name, the mount points on which bits may be flipped, or `loseUnsynced` reports writes."""
+    """The mount points on which bits may be flipped or `loseUnsynced` reports writes, by pod name."""
     flipped: dict[str, int] = {}
     """The number of bits flipped so far, by pod name, so that a restarted agent does not start over."""
     seed: int = 0

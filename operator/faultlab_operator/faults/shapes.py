@@ -506,3 +506,13 @@ def collect_declared_shapes() -> dict[str, Shape]:
 def _build_declared_fault(kind: str, fault: NemesisFault, aim: Aim) -> list[Step]:
     spec = fault.spec(list(aim.target["members"]), aim.rng or random.Random(0))
     return [Step(kind, dict(spec), aim.duration_s)]
+
+
+def is_graceful_replacement(fault: Any) -> bool:
+    """Returns whether an unvalidated fault replaces pods, and gives them time to finish their requests."""
+    match fault:
+        case {"kind": "PodFault", "spec": {"gracePeriod": str(period)}}:
+            return bool(period.strip("0.hms"))
+        case {"kind": "PodFault"}:
+            return True
+    return False

@@ -23,6 +23,7 @@ from faultlab_operator.http.guard import DENY_ALL_POLICY, SAFE_METHODS
 from faultlab_operator.report.inline import format_source_hash
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 OPEN_ROUTES: Final = frozenset(
     {
@@ -60,7 +61,7 @@ OPEN_LOCUST_PATHS: Final = re.compile(
     r"|exceptions(/csv)?|stats/(requests|report|(requests|failures)/csv)"
 )
 """The values of `{rest}` that watching a load takes. Some of Locust's other paths change the load by GET."""
-OPEN_KINDS: Final = SYSTEMS.keys() - {"ExistingSystem"}
+OPEN_KINDS: Final = SYSTEMS.keys() - {EXTERNAL_SYSTEM_KIND}
 """The kinds of the lab's own systems."""
 _REFUSAL: Final = web.RequestKey("refusal", str)
 _ADD_SESSION_KEY: Final = (

@@ -367,7 +367,7 @@ NO_CRASH: Final = Doubt(
     name="noCrash",
     condition="No container crashed under `loseUnsynced`, and no check found damage.",
     template="{fault} could not lose anything, because none of its containers crashed: {remedy}",
-    remedy="add a ProcessFault that kills one of them while the fault lasts",
+    remedy="add a fault that kills one of them during this fault",
     invalidates=True,
 )
 NEVER_SERVED: Final = Doubt(

@@ -7,6 +7,7 @@ from typing import Annotated, Any, ClassVar, Final
 from pydantic import Field
 
 from faultlab_operator.faults import FAULT_CHECKS
+from faultlab_operator.faults.shapes import is_graceful_replacement
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import DEFAULT_DRAIN_TIMEOUT, NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
@@ -314,20 +315,10 @@ def build_default_expectations(faults: Sequence[Any], *, has_rollouts: bool = Fa
     else:
         periods = ["fault" if faults else "before"]
     errors = [Expectation(check="errorRate", during=period, at_most="0.05") for period in periods]
-    if all(map(_is_graceful_replacement, faults)):
+    if all(map(is_graceful_replacement, faults)):
         # A replacement lasts as long as its pods take to start and stop, which dilutes any share of errors.
         for expectation in errors:
             if expectation.during in ("fault", CHANGE):
                 expectation.at_most = "0"
                 expectation.ignore_keep_alive_races = True
     return [*errors, Expectation(check=RECOVERED, at_most="10s")] if faults else errors
-
-
-def _is_graceful_replacement(fault: Any) -> bool:
-    """Returns whether an unvalidated fault replaces pods, and gives them time to finish their requests."""
-    match fault:
-        case {"kind": "PodFault", "spec": {"gracePeriod": str(period)}}:
-            return bool(period.strip("0.hms"))
-        case {"kind": "PodFault"}:
-            return True
-    return False

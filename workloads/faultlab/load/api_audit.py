@@ -171,7 +171,7 @@ class CreateAudit:
         self.listed: dict[str, set[str]] = {}
         """The unique texts of the acknowledged creates, by the path whose response lists them."""
         self.listings: dict[str, Counter[str]] = {}
-        """By such a path, the most items with each text that one of its responses has had."""
+        """The most items with each text that one response has had, by the list's path."""
         self.wait_s = 0.0
         """The longest time for which `find_lost` waits."""
         self._is_draining = False

@@ -99,6 +99,7 @@ def test_a_routine_error_that_begins_late_is_no_finding(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("errorsStop") if get_bounds(spec, "errorsStop") else PASS)
     results = lab.search(make_shop(), None)
     results.requires_complete = True
+    results.idle_workloads.remove("bank")  # It would be a second reason for doubt.
     assert (results.findings, list(results.dropped_checks)) == ([], ["errorsStop"])
     assert (results.doubt, lab.labels.count("baseline")) == ("droppedCheck", 1)
 

@@ -168,7 +168,7 @@ def test_further_faults_get_a_run_of_their_own_and_a_topology_goes_into_all(read
     ],
 )
 def test_a_wrong_option_is_refused_with_what_to_do(read, line, says):
-    assert_mentions(read(f"--bin ./node {line}"), *says)
+    assert_mentions(read(line if line.startswith("--bin") else f"--bin ./node {line}"), *says)
 
 
 def test_the_commands_in_the_manual_are_accepted(read):

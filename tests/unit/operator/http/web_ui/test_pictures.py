@@ -265,7 +265,10 @@ async def test_on_a_cluster_the_page_does_not_assume_the_faultlab_command(chromi
             assert "kubectl replace" in way or "pipx install ." in way
         await chromium.until("!!document.querySelector('.top .tools button')")
         await chromium.run("document.querySelector('.top .tools button').click()")
-        assert "faultlab-operator --page" in await chromium.run("document.querySelector('.panel').innerText")
+        # The operator knows its world, so the page only shows its advice.
+        assert "Open the link with the token" in await chromium.run(
+            "document.querySelector('.panel').innerText"
+        )
 
 
 async def test_a_link_leads_to_one_store_and_its_hot_spot(chromium: Browser) -> None:
