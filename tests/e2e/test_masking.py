@@ -186,14 +186,15 @@ def test_no_output_of_a_run_has_a_secret(world_lab: Lab, namespace: str, tmp_pat
     sent = world_lab.objects("scenarios", namespace)[0]["spec"]
     assert len(markers_in(json.dumps(sent))) == 14
     assert "users.csv" in sent["load"]["locustfile"]["packedFiles"]
-    public = collect_lab_outputs(world_lab, namespace)
-    assert [name for name, output in public.items() if "ONLY-IN-" in str(output)] == []
-    outputs = public | {"terminal": ran.stdout + ran.stderr}
+    outputs = collect_lab_outputs(world_lab, namespace)
     outputs |= {file.name: file.read_bytes() for file in out.rglob("*") if file.is_file()}
+    quoting = {name.rpartition("/")[2] for name, output in outputs.items() if "ONLY-IN-" in str(output)}
+    assert quoting <= {"logs.json", "responses.json", "lead.json", "report.html"}
+    outputs["terminal"] = ran.stdout + ran.stderr
     assert {"report.html", "run.json", "locust.html", "locust-failures.csv", "job.md"} <= outputs.keys()
     assert {name: found for name, output in outputs.items() if (found := markers_in(output))} == {}
 
-    # With the token, logs and bodies are there. Only the server writes these words in capitals.
+    # Logs and bodies are in the run's own files. Only the server writes these words in capitals.
     for name in ("logs.json", "report.html"):
         assert f"ONLY-IN-LOGS {PLACEHOLDER} postgres://app:{PLACEHOLDER}@" in str(outputs[name])
     for name in ("responses.json", "report.html"):
