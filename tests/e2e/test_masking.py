@@ -140,7 +140,7 @@ def plant(folder: Path) -> list[str]:
 
 
 def collect_lab_outputs(lab: Lab, namespace: str) -> dict[str, bytes | str]:
-    """Returns events, status, the load's log, and the operator's routes without the token."""
+    """Returns events, status, the load's log, and the operator's routes."""
     outputs: dict[str, bytes | str] = {"events": json.dumps(lab.objects("events", namespace))}
     for kind in ("scenarios", "loadtests", "existingsystems", "processfaults"):
         outputs[kind] = json.dumps([resource["status"] for resource in lab.objects(kind, namespace)])

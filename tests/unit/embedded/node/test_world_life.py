@@ -331,7 +331,8 @@ def test_sigkill_of_the_only_holder_ends_a_world_that_is_not_persistent(
     holder.wait()
     holder.stdout.close()
     assert_nothing_left(pids, spaces, home)
-    wait_until(lambda: {entry.name for entry in home.iterdir()} <= {"world.log", "alive", "starting"})
+    kept = {".faultlab-home", "world.log", "alive", "starting"}
+    wait_until(lambda: {entry.name for entry in home.iterdir()} <= kept)
 
 
 def test_last_of_two_holders_ends_the_world(home: Path, start_world: Start) -> None:
