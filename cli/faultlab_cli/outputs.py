@@ -35,6 +35,8 @@ def check_folder(folder: Path) -> None:
     The results of an earlier command may be replaced. Leaves nothing behind.
     """
     try:
+        for name in _MAIN_RESULTS:
+            check_replaceable(folder / name)
         if not any(_is_from_lab(folder / name) for name in _MAIN_RESULTS):
             for pattern in _RESULTS:
                 if foreign := [path for path in folder.glob(pattern) if not _is_from_lab(path)]:
@@ -65,7 +67,7 @@ def check_file(path: Path) -> None:
 def check_replaceable(path: Path) -> None:
     """Raises CliError if the path is a file with content that the lab did not write."""
     if path.is_file() and path.stat().st_size and not _is_from_lab(path):
-        raise CliError(f"{path} exists, and Faultlab did not write it: remove it, or name another file")
+        raise CliError(f"{path} exists, and Faultlab did not write it: remove it, or name another place")
 
 
 def _is_from_lab(path: Path) -> bool:

@@ -34,6 +34,8 @@ class CiReports:
 
     def check(self) -> None:
         """Raises CliError if a report cannot be written, so that the user learns it before the run."""
+        if self.junit and self.junit == self.summary:
+            raise CliError(f"--junit and --summary both name {self.junit}: give each a file of its own")
         for path in (self.junit, self.summary):
             if path:
                 check_file(path)

@@ -13,6 +13,7 @@ from rich.text import Text
 
 from faultlab.text import format_count
 from faultlab_cli.errors import CliError
+from faultlab_cli.outputs import check_replaceable
 from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE, read_verdict
 from faultlab_cli.runs.summary import HARM_STYLES, render_badge
 from faultlab_cli.terminal.browser import can_open_browser
@@ -175,6 +176,7 @@ def _load_runs(runs: Sequence[tuple[str, Path]], page: Path) -> "list[JudgedRun]
 def _write(page: Path, text: str) -> None:
     """Writes the comparison page, creating its folder. Raises CliError if the write fails."""
     try:
+        check_replaceable(page)
         page.parent.mkdir(parents=True, exist_ok=True)
         page.write_text(text, encoding="utf-8", errors="replace")
     except OSError as error:

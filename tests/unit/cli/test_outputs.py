@@ -58,6 +58,14 @@ def test_the_results_of_an_earlier_run_may_be_replaced(tmp_path: Path) -> None:
     check_folder(tmp_path)
     for name in ("verdict.json", "run.json", "report.html"):
         check_replaceable(tmp_path / name)
+    (tmp_path / "verdict.json").write_text("My own verdict")
+    with pytest.raises(CliError, match=r"verdict\.json"):
+        check_folder(tmp_path)
+
+
+def test_two_reports_cannot_share_a_file(tmp_path: Path) -> None:
+    with pytest.raises(CliError, match="both name"):
+        CiReports(tmp_path / "same", tmp_path / "same").check()
 
 
 @pytest.mark.parametrize("path", ["/proc/x", "/proc/x/y.json", "/proc"])

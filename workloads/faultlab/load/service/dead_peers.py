@@ -7,6 +7,7 @@ acknowledges data and keepalive probes. So such a request stays open, and the ju
 
 import math
 import socket
+import sys
 from functools import wraps
 from typing import Any, Final
 
@@ -18,6 +19,8 @@ def install(timeout_ms: float) -> None:
     """Makes new connections of urllib3 and geventhttpclient fail once their peer has acknowledged nothing for
     `timeout_ms` and `GRACE_MS`.
     """
+    if sys.platform != "linux":  # Pods run on Linux, and only the lab's tests run a load elsewhere.
+        return
     # Imported late: Locust has to patch `ssl` first.
     from geventhttpclient.connectionpool import ConnectionPool
     from urllib3.connection import HTTPConnection
