@@ -89,7 +89,7 @@ def _find_field(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
 
 
 def _find_duplicate_keys(manifest: Manifest) -> Iterator[Diagnostic]:
-    """Yields a warning for each duplicate key. Such a manifest is valid, and the last value counts."""
+    """Yields an error for each duplicate key, since a second `expect` would drop the checks of the first."""
     pending: list[tuple[yaml.Node, FieldPath]] = [] if manifest.node is None else [(manifest.node, ())]
     visited = set()
     while pending:
@@ -106,7 +106,7 @@ def _find_duplicate_keys(manifest: Manifest) -> Iterator[Diagnostic]:
                 line = key.start_mark.line + 1
                 if name in lines and key.tag != MERGE_TAG:
                     field = format_path((*path, name))
-                    message = f"{field}: duplicate key; the value on line {lines[name]} is ignored"
-                    yield Diagnostic(manifest.source, line, message, is_warning=True)
+                    message = f"{field}: duplicate key; merge it with the one on line {lines[name]}"
+                    yield Diagnostic(manifest.source, line, message)
                 lines[name] = line
                 pending.append((value, (*path, name)))

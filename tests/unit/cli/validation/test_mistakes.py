@@ -164,11 +164,11 @@ def test_a_later_scenario_is_checked_before_the_first_runs_unless_it_is_left_out
     assert isinstance(result.exception, StartedError)
 
 
-def test_a_duplicate_key_is_only_a_warning() -> None:
+def test_a_duplicate_key_is_refused() -> None:
     Path("s.yaml").write_text(edited("replicas: 5", "replicas: 4\n        replicas: 5"))
     result = CliRunner().invoke(app, ["run", "s.yaml"])
-    assert isinstance(result.exception, StartedError)
-    assert "s.yaml:11: warning: spec.systems[0].spec.replicas: duplicate key" in result.output
+    assert isinstance(result.exception, CliError)
+    assert "s.yaml:11: spec.systems[0].spec.replicas: duplicate key" in str(result.exception)
 
 
 @pytest.mark.slow
