@@ -25,7 +25,7 @@ WithheldReason = Literal["disabled", "noConsent", "forbidden", "unavailable", "l
 - `forbidden`: the operator may not get `pods/log`.
 - `unavailable`: the API server, the kubelet or the load did not deliver them.
 - `limit`: the run has too many containers.
-- `secretUnreadable`: a Secret of the pod or of the load could not be read, so they could not be masked.
+- `secretUnreadable`: a Secret of the pod or of the load could not be read, or has changed since its start.
 """
 
 TerminationCause = Literal["exited", "oomKilled", "livenessProbe", "startupProbe", "gracePeriod", "fault"]

@@ -32,7 +32,7 @@ _WITHHELD: Final[dict[WithheldReason, str]] = {
     "forbidden": "the operator may not get pods/log",
     "unavailable": "they could not be fetched",
     "limit": "the run has too many containers",
-    "secretUnreadable": "they cannot be masked, because a Secret of the pod or of the load could not be read",
+    "secretUnreadable": "they cannot be masked, because a Secret of the pod or load is unreadable or newer",
 }
 _SIGNALS: Final = {2: "SIGINT", 6: "SIGABRT", 7: "SIGBUS", 9: "SIGKILL", 11: "SIGSEGV", 15: "SIGTERM"}
 

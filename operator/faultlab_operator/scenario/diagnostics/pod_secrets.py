@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
+from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import NotFound, Refused
 from faultlab_operator.kube.client import KubeClient
@@ -29,25 +30,43 @@ class PodSecrets:
 
     async def fetch(self, pods: Iterable[Object]) -> None:
         """Reads the Secrets of the pods that are not covered yet, each once. Raises Unavailable."""
-        users: dict[str, list[tuple[str, bool]]] = {}
+        users: dict[str, list[tuple[Object, bool]]] = {}
         for pod in pods:
             for name, is_optional in find_secret_references(pod["spec"]):
                 if (pod["metadata"]["uid"], name) not in self._read:
-                    users.setdefault(name, []).append((pod["metadata"]["uid"], is_optional))
+                    users.setdefault(name, []).append((pod, is_optional))
         for name, uses in users.items():
             with suppress(Refused):
-                exists = await self._add_values(name)
-                self._read.update((uid, name) for uid, is_optional in uses if exists or is_optional)
+                changed_at = await self._add_values(name)
+                for pod, is_optional in uses:
+                    if is_optional if changed_at is None else not _has_started_before(pod, changed_at):
+                        self._read.add((pod["metadata"]["uid"], name))
 
-    async def _add_values(self, name: str) -> bool:
-        """Adds the values of a Secret, and returns whether it exists. Raises KubeError."""
+    async def _add_values(self, name: str) -> str | None:
+        """Adds the values of a Secret. Returns when they last changed, or None if it does not exist.
+
+        Raises KubeError.
+        """
         try:
             secret = await self._kube.get("Secret", self._namespace, name)
         except NotFound:
-            return False
+            return None
         for encoded in (secret.get("data") or {}).values():
             self.values[base64.b64decode(encoded or "").decode(errors="replace")] = None
-        return True
+        return max(
+            (
+                entry.get("time", "")
+                for entry in secret.get("metadata", {}).get("managedFields", ())
+                if entry.get("fieldsV1", {}).keys() & {"f:data", "f:stringData"}
+            ),
+            default="",
+        )
+
+
+def _has_started_before(pod: Object, time: str) -> bool:
+    """Returns whether a container has run since before the RFC 3339 time, and so may have older values."""
+    states = (status.get("state", {}) for status in list_container_statuses(pod))
+    return any(state.get("running", {}).get("startedAt", time) < time for state in states)
 
 
 def find_secret_references(node: Any) -> Iterator[tuple[str, bool]]:
