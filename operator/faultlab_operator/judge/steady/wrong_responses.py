@@ -7,7 +7,7 @@ from faultlab.text import format_count
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.steady.catalog import NO_WRONG_RESPONSES
 from faultlab_operator.judge.steady.evidence import collect_evidence
-from faultlab_operator.judge.steady.periods import Timeline
+from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.requests import (
     JudgedRequest,
     RequestClassifier,
@@ -42,7 +42,8 @@ def check_wrong_responses(requests: RequestClassifier, timeline: Timeline) -> Ch
     """Fails if a response was wrong. The result is unknown if that also happened before the first fault."""
     name = NO_WRONG_RESPONSES.name
     try:
-        judged = list(requests.select(timeline.get_whole_period()))
+        # A service may be slow while the users start, but it may not be wrong.
+        judged = list(requests.select(Period.between(0, timeline.get_whole_period().cutoff_ns)))
     except Unmeasurable as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {error}")
     successes = sum(_has_success_status(request.operation) for request in judged)

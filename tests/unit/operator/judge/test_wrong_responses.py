@@ -35,8 +35,9 @@ def test_other_failures_are_no_wrong_responses(tmp_path, answer, spec):
     assert [check.result for check in verdict.checks] == ["pass"]
 
 
-def test_a_fault_is_not_blamed_for_responses_that_were_wrong_before_it(tmp_path):
-    verdict = judged(service_run(between(5 * S, HEALED, WRONG, "GET /cart"), EXPECT), tmp_path)
+@pytest.mark.parametrize("times", [(5 * S, HEALED), (0, 300 * MS)], ids=["warm-up", "start-up"])
+def test_a_fault_is_not_blamed_for_responses_that_were_wrong_before_it(tmp_path, times):
+    verdict = judged(service_run(between(*times, WRONG, "GET /cart"), EXPECT), tmp_path)
     assert (verdict.verdict, verdict.checks[0].result) == ("Inconclusive", "unknown")
 
 
