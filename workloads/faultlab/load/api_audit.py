@@ -264,6 +264,7 @@ class CreateAudit:
         self.wait_s = read_audit_timeout_s(os.environ)
         deadline = time.monotonic() + self.wait_s
         errors: dict[str, Exception] = {}
+        read_late: set[str] = set()
         session = requests.Session()
 
         def read(create: Create) -> None:
@@ -279,6 +280,8 @@ class CreateAudit:
                 return
             errors.pop(create.path, None)
             state = create.classify(response)
+            if time.monotonic() > deadline - PROGRESS_S:
+                read_late.add(create.path)
             if State.UNKNOWN not in (create.state, state) and state is not create.state:
                 self._is_draining = time.monotonic() > deadline - PROGRESS_S
             create.state = state
@@ -296,5 +299,9 @@ class CreateAudit:
                 break
             time.sleep(0.5)
             Pool(8).map(read, creates)
+        for create in creates:
+            # On a slow machine one pass can fill the wait, and a worker may have stored the object since.
+            if create.state is State.LOST and create.path not in read_late:
+                create.state = State.UNKNOWN
         if errors:  # The lab sees only the errors that reach the Locust file.
             raise errors[min(errors)]

@@ -286,6 +286,29 @@ def test_a_job_whose_end_the_audit_cannot_see_is_reported(api, is_unseen):
     assert ("cannot see" in "\n".join(trial.describe())) == is_unseen
 
 
+@pytest.mark.slow
+def test_an_object_that_was_missing_only_early_in_a_slow_audit_is_not_lost(monkeypatch, clock):
+    monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
+    api = Notes()
+    with load_on(api) as load:
+        load.create(2)
+        read = api.read
+        asked = []
+
+        def read_slowly(key):
+            asked.append(key)
+            if len(asked) == 1:
+                return 404, {}
+            clock.now_s += 30
+            return read(key)
+
+        api.read = read_slowly
+        with pytest.raises(UndecidedError):
+            load.find_lost()
+        api.read = lambda _: (404, {})
+        assert len(load.find_lost()) == 2
+
+
 def test_a_backlog_passes_once_it_has_drained_and_decides_nothing_until_then(monkeypatch, clock):
     monkeypatch.setenv(TIMEOUT_VARIABLE, "20")
     api = Jobs()
