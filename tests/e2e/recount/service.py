@@ -184,6 +184,19 @@ def outcomes(run: Run, match: re.Match[str]) -> Values:
     yield match[1], problems.total() or "none", total, breakdown or None
 
 
+@rule(r"the service gave <n> wrong responses?")
+def wrong_responses(run: Run, _: re.Match[str]) -> Values:
+    requests = requests_in(run, 0, load_end(run), load_end(run), is_fault=False)
+    yield (
+        sum(
+            request.failure == "rejected"
+            and 200 <= ((request.call.completion or {}).get("value") or 0) < 300
+            and request.end - due(request.call) <= timeout_of(run, request.call)
+            for request in requests
+        ),
+    )
+
+
 @rule(PERIOD + "no request was counted")
 def nothing(run: Run, match: re.Match[str]) -> Values:
     if not any(request.served or request.failure for request in _period(run, match[1])):
