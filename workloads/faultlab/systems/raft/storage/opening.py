@@ -131,6 +131,7 @@ def _recover(
             replay.apply_group(group.body)
         except ValueError as error:
             raise DamagedLog(group.segment.path, group.header.offset, str(error)) from error
+        replay.trim(snapshot.index - 1)  # Covered entries may take more memory than all the others.
     last = reader.segments[-1]
     tail = reader.tail
     if tail.verdict == "damaged":

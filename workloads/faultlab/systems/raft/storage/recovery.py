@@ -200,6 +200,13 @@ class Replay:
         if body.peers:
             self.peers.update(body.peers)
 
+    def trim(self, index: int) -> None:
+        """Drops the entries up to `index`, which a snapshot covers."""
+        dropped = min(max(index + 1 - self.base, 0), len(self.entries))
+        if dropped:
+            del self.entries[:dropped]
+            self.base += dropped
+
     def get_entries_after(self, snapshot: SnapshotMeta) -> list[Entry] | None:
         """Returns the entries after the snapshot; raises ValueError if there is a gap between them.
 

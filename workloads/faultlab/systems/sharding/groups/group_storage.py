@@ -68,7 +68,7 @@ class GroupLog(BatchingLog):
         first_index = self._state.replay.base
         dropped = self._state.replay.entries[: max(index + 1 - first_index, 0)]
         self._log_bytes -= sum(len(entry.data) + _ENTRY_BYTES for entry in dropped)
-        self._state.trim(index)
+        self._state.replay.trim(index)
         disk.run(_do_nothing, done)
 
     def close(self) -> None:

@@ -49,14 +49,6 @@ class GroupState:
         self.founding = founding
         self.replay = Replay()
 
-    def trim(self, index: int) -> None:
-        """Drops the entries up to `index`, which a snapshot covers."""
-        replay = self.replay
-        dropped = min(max(index + 1 - replay.base, 0), len(replay.entries))
-        if dropped:
-            del replay.entries[:dropped]
-            replay.base += dropped
-
 
 class Ledger(dict[GroupId, GroupState]):
     """The replayed state of every group, by group number."""

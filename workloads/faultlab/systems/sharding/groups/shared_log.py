@@ -12,7 +12,7 @@ the node, and the segments before that are dropped.
 """
 
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 import msgspec
@@ -26,6 +26,7 @@ from faultlab.systems.raft.storage.directories import (
     SNAPSHOTS,
     UNFINISHED_SUFFIX,
     list_if_exists,
+    list_snapshots,
 )
 from faultlab.systems.raft.storage.log_writer import StorageSettings
 from faultlab.systems.raft.storage.recovery import read_snapshots
@@ -275,13 +276,31 @@ def open_shared_log(
     ledger = Ledger()
     if recovered.snapshot.index:
         ledger.apply_batch(read_frames(storage.read_snapshot(recovered.snapshot)))
-    for entry in recovered.entries:
-        ledger.apply_batch(decode_batch(entry.data))
+    last_index = recovered.entries[-1].index if recovered.entries else recovered.snapshot.index
+    _replay_batches(files, data_dir / node, recovered.entries, ledger)
     for name in list_if_exists(files, data_dir / node / GROUPS):
         if name not in map(str, ledger):
             remove_group(files, data_dir / node, name)
-    last_index = recovered.entries[-1].index if recovered.entries else recovered.snapshot.index
     return SharedLog(files, data_dir / node, cluster, storage, ledger, last_index, scheduler, disk, settings)
+
+
+def _replay_batches(files: FileSystem, directory: Path, batches: list[Entry], ledger: Ledger) -> None:
+    """Applies the node's log to the ledger, and empties `batches` meanwhile.
+
+    Drops the entries that the groups' snapshots cover as it goes, because they may not all fit into memory.
+    """
+
+    @cache
+    def find_snapshot_index(group: GroupId) -> int:
+        return max((index for index, _ in list_snapshots(files, directory / GROUPS / str(group))), default=0)
+
+    batches.reverse()
+    while batches:
+        writes = decode_batch(batches.pop().data)
+        ledger.apply_batch(writes)
+        for write in writes:
+            if write.group in ledger:
+                ledger[write.group].replay.trim(find_snapshot_index(write.group) - 1)
 
 
 def _do_nothing() -> None:
