@@ -21,6 +21,10 @@ EXIT_DATA = 65
 
 Starting it again does not help: it has to be replaced (`POST /membership` with `replace`)."""
 
+MEMORY_LIMIT_VARIABLE = "FAULTLAB_MEMORY_LIMIT"
+"""The environment variable with a store's memory limit in bytes. Unlike a field of the configuration, it does
+not keep older images from starting."""
+
 EXPIRED_HEADER = "X-Faultlab-Expired"
 """On `/events`: the highest id of the events that were delivered long ago, and have been dropped since."""
 KEY_HEADER = "X-Faultlab-Key"

@@ -54,7 +54,7 @@ from faultlab.load.workloads.contract import Invocation
 INDEFINITE_ERRORS = ("UNKNOWN",)
 """Error codes after which the operation may have happened; every other error reply is definite."""
 
-_REFUSALS = ("NOTLEADER", "BUSY", "MOVED")
+_REFUSALS = ("NOTLEADER", "BUSY", "MOVED", "OOM", "EXECABORT")
 """Error codes that say nothing about the outcome of earlier attempts."""
 _LOST_SESSIONS = ("SESSIONEXPIRED", "SESSIONSTALE")
 

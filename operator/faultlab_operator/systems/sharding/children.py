@@ -22,6 +22,7 @@ from faultlab_operator.children.members import (
     build_stateful_set,
     list_member_mounts,
 )
+from faultlab_operator.children.memory_limit import add_memory_limit
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import build_shards_config, build_store_settings
@@ -66,6 +67,7 @@ def build_store_children(
         store.spec.resources,
         GRACE_PERIOD_S,
     )
+    pod = add_memory_limit(pod)
     metadata = build_child_metadata(name, "ShardedStore", store.metadata, labels)
     storage = store.spec.storage
     return [

@@ -322,7 +322,6 @@ def _info(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
 _SETTINGS = {
     "appendonly": b"yes",
     "databases": b"1",
-    "maxmemory": b"0",
     "maxmemory-policy": b"noeviction",
     "save": b"",
     "timeout": b"0",
@@ -336,7 +335,12 @@ def _config(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Resul
         return error_line(
             "ERR CONFIG knows GET NAME ...; what a member runs with is in its configuration file"
         )
-    settings = {**_SETTINGS, "maxclients": b"%d" % server.max_connections}
+    max_bytes = server.handler.info().get("Memory", {}).get("maxmemory", 0)
+    settings = {
+        **_SETTINGS,
+        "maxclients": b"%d" % server.max_connections,
+        "maxmemory": str(max_bytes).encode(),
+    }
     patterns = [arg.decode("utf-8", "replace").lower() for arg in args[2:]]
 
     def is_requested(name: str) -> bool:

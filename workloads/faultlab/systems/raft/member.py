@@ -34,6 +34,7 @@ from faultlab.systems.raft.kv.data.table import LOG_VERSION
 from faultlab.systems.raft.node.events import EventReporter
 from faultlab.systems.raft.node.host import Host
 from faultlab.systems.raft.node.lock_waiters import LOCKWAIT, prepare
+from faultlab.systems.raft.node.memory import MemoryBudget
 from faultlab.systems.raft.node.raft_node import RaftNode
 
 from .assembly import assemble
@@ -60,7 +61,14 @@ class RaftMember(MemberShell):
     unwrap = staticmethod(unwrap)
     confine = staticmethod(confine)
 
-    def __init__(self, config: RaftConfig, member: str, listen: str, clock: Clock | None = None) -> None:
+    def __init__(
+        self,
+        config: RaftConfig,
+        member: str,
+        listen: str,
+        memory_limit_bytes: int | None = None,
+        clock: Clock | None = None,
+    ) -> None:
         """Raises ConfigError, IdentityRefused, or a StorageError when the data directory cannot be used."""
         self._address = check_config(config, member)
         self._config = config
@@ -127,12 +135,20 @@ class RaftMember(MemberShell):
             on_language=versions.record,
             clocks=start_clocks(member, self.events) if config.logical_clocks else None,
         )
+        self._memory = MemoryBudget(memory_limit_bytes)
         self._node = RaftNode(
             config,
             self._id,
             core,
             store,
-            Host(asyncio.get_running_loop(), self._clock, self._storage, self._disk, self._transport),
+            Host(
+                asyncio.get_running_loop(),
+                self._clock,
+                self._storage,
+                self._disk,
+                self._transport,
+                memory=self._memory,
+            ),
             self._reporter,
             on_broken=_exit_broken,
             on_vote=self._remove_older_ids,
@@ -169,7 +185,9 @@ class RaftMember(MemberShell):
 
     def info(self) -> dict[str, dict[str, object]]:
         """Returns the sections of the INFO reply."""
-        return build_info(self.status(), len(self._node.store), self._node.store.expiring_count)
+        store = self._node.store
+        sections = build_info(self.status(), len(store), store.expiring_count)
+        return {"Memory": self._memory.describe(store.used_bytes), **sections}
 
     def status(self) -> RaftStatus:
         """Returns the document served at `/status`: the member's Raft state, its traffic from peers, its CPU
@@ -200,7 +218,8 @@ class RaftMember(MemberShell):
                 access.denied if access else 0,
             ),
         }
-        return collect_gauges(self._node, self._storage), counters, {}
+        gauges = collect_gauges(self._node, self._storage)
+        return gauges | self._memory.collect_gauges(self._node.store.used_bytes), counters, {}
 
     def _list_configured_peers(self) -> dict[str, tuple[str, int]]:
         """Returns the host and peer port of each other member in the configuration file, by id.

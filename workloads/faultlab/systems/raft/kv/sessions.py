@@ -35,6 +35,7 @@ MAX_CACHED_BYTES = 64 * 1024 * 1024
 DEFAULT_TTL_MS = 10 * 60 * 1000
 MAX_TTL_MS = 24 * 60 * 60 * 1000
 
+_SESSION_BYTES = 512
 _ELEMENT_BYTES = 8
 _REPLY_OVERHEAD_BYTES = 128
 """The bytes counted for each cached reply in addition to its contents."""
@@ -101,6 +102,16 @@ class Sessions:
 
     def __len__(self) -> int:
         return len(self._by_id)
+
+    @property
+    def used_bytes(self) -> int:
+        """The estimated memory of the sessions and their cached replies."""
+        return self._kept_bytes + _SESSION_BYTES * len(self._by_id)
+
+    def has_reply(self, session_id: int, number: int) -> bool:
+        """Returns whether the session has cached the reply to this number."""
+        session = self._by_id.get(session_id)
+        return session is not None and number in session.replies
 
     def advance(self, stamp_ms: int) -> None:
         """Advances log time to `stamp_ms` if that is later, and removes the sessions that were idle for

@@ -29,6 +29,7 @@ from faultlab.systems.raft.rules import Rule
 _decode = msgspec.msgpack.Decoder(list).decode
 _encode = msgspec.msgpack.Encoder().encode
 _EXEC = int(Op.EXEC)
+_FIXED_ARRAY_END = 0xA0
 
 _REPLIES_TOO_LONG = error_line(
     f"ERR this command was carried out, but the answers of its transaction are longer than {MAX_REPLY_BYTES}"
@@ -96,6 +97,18 @@ class KeyValueStore:
     def expiring_count(self) -> int:
         """The number of keys that have a deadline."""
         return len(self._data.expires)
+
+    @property
+    def used_bytes(self) -> int:
+        """The estimated memory of the keys and sessions, which counts against the bound (node/memory.py)."""
+        return self._data.used_bytes + self._sessions.used_bytes
+
+    def has_reply(self, command: bytes) -> bool:
+        """Returns whether the command repeats a REQ that was applied, so that it will add nothing."""
+        if command[1] != Op.REQ or command[0] >= _FIXED_ARRAY_END:
+            return False
+        _, session, number, *_ = _decode(command)
+        return self._sessions.has_reply(session, number)
 
     def is_due(self, now_ms: int) -> bool:
         """Whether a key would expire at log time `now_ms`."""

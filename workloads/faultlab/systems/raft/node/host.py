@@ -5,6 +5,7 @@ from typing import NamedTuple
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.host import Link, Peers, Scheduler
+from faultlab.systems.raft.node.memory import MemoryBudget
 from faultlab.systems.raft.storage.store import Storage
 
 __all__ = ["Host", "Link", "Peers", "Scheduler"]
@@ -20,3 +21,4 @@ class Host(NamedTuple):
     peers: Peers
     shares_log: bool = False
     """Whether other groups of the process wait for the same disk."""
+    memory: MemoryBudget = MemoryBudget()

@@ -154,6 +154,7 @@ class RaftNode:
             self.gate,
             store,
             self._explain_no_room,
+            host.memory,
         )
         self.changes = MembershipChanger(
             config, core, member_id, self._is_reachable, self.wake, host.scheduler.time, self.gate

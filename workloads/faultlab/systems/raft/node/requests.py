@@ -18,10 +18,12 @@ from faultlab.systems.raft.core.raft import Raft
 from faultlab.systems.raft.errors import Busy, NotLeader
 from faultlab.systems.raft.kv.commands import is_stamped, stamp
 from faultlab.systems.raft.kv.data.table import LOG_VERSION
+from faultlab.systems.raft.kv.growth import make_refusal
 from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.node.expiry import ExpiryTicker
 from faultlab.systems.raft.node.forwarding import Forwarder, Request
 from faultlab.systems.raft.node.host import Scheduler
+from faultlab.systems.raft.node.memory import MemoryBudget, WriteLimiter
 from faultlab.systems.raft.node.proposals import MAX_PROPOSALS, Proposals
 from faultlab.systems.raft.node.version_gate import VersionGate
 from faultlab.systems.raft.node.waiting_reads import MAX_WAITING_READS, WaitingReads
@@ -58,6 +60,7 @@ class RequestRouter:
         gate: VersionGate,
         store: KeyValueStore,
         no_room: Callable[[], str | None],
+        memory: MemoryBudget,
     ) -> None:
         """Takes the node's components and two callbacks.
 
@@ -74,6 +77,7 @@ class RequestRouter:
         self._store = store
         self._expiry_ticker = ExpiryTicker(core, store, wall_ms)
         self._no_room = no_room
+        self._limiter = WriteLimiter(memory, store)
         self._forwards = config.on_follower == "forward"
         self._lease = config.reads == "lease"
         self._reads_anywhere = config.reads == "follower"
@@ -90,6 +94,11 @@ class RequestRouter:
         self._leaderless_since: float | None = None
         self._relays_until_s = -math.inf
         """After a transfer, followers that have not heard of it yet still forward requests here."""
+
+    @property
+    def reserved_bytes(self) -> int:
+        """The memory that the writes in flight will add to the store."""
+        return self._limiter.count_reserved(self._core.term)
 
     def enqueue(self, kind: Kind, command: bytes, slot: Slot) -> bool:
         """Queues a request of this member's client for the next `start`; returns False if it was refused."""
@@ -213,8 +222,13 @@ class RequestRouter:
     def _propose(self, writes: list[bytes], slots: list[Slot], deadline_s: float) -> tuple[int, int] | None:
         """Proposes writes, and returns (index of the first, term).
 
-        If that fails, refuses them and returns None.
+        Refuses those for which the store has no room. If proposing fails, refuses all and returns None.
         """
+        refused, growth = self._limiter.admit(writes, self._core.term)
+        if refused:
+            writes, slots = _refuse_growth(writes, slots, set(refused))
+            if not writes:
+                return None
         try:
             if len(self._proposals) + len(writes) > MAX_PROPOSALS:
                 raise Busy(_TOO_MANY_WRITES)
@@ -227,6 +241,7 @@ class RequestRouter:
                 slot.resolve(reply, None, None)
             return None
         self._proposals.add(first_index, term, slots, deadline_s)
+        self._limiter.reserve(growth, term, first_index + len(writes) - 1)
         return first_index, term
 
     def _read(self, reads: list[tuple[bytes, Slot]], deadline_s: float) -> None:
@@ -302,6 +317,25 @@ def _refuse(requests: list[Request], reply: str) -> None:
     """Answers every request with the given error line."""
     for _, _, slot in requests:
         slot.resolve(reply, None, None)
+
+
+def _refuse_growth(
+    writes: list[bytes], slots: list[Slot], refused: set[int]
+) -> tuple[list[bytes], list[Slot]]:
+    """Answers the writes at the positions `refused` with OOM, and returns what remains to be proposed."""
+    kept_writes: list[bytes] = []
+    kept_slots: list[Slot] = []
+    for position, (command, slot) in enumerate(zip(writes, slots, strict=True)):
+        if position not in refused:
+            kept_writes.append(command)
+            kept_slots.append(slot)
+            continue
+        reply, unwatch = make_refusal(command)
+        slot.resolve(reply, None, None)
+        if unwatch is not None:
+            kept_writes.append(unwatch)
+            kept_slots.append(_DISCARDED_SLOT)
+    return kept_writes, kept_slots
 
 
 def format_refusal(error: NotLeader | Busy) -> str:

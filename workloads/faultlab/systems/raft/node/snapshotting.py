@@ -16,6 +16,7 @@ from itertools import islice
 import msgspec
 
 from faultlab.contract.member import RaftConfig
+from faultlab.systems.raft.core.log import ENTRY_OVERHEAD_BYTES
 from faultlab.systems.raft.core.messages import Entry, InstallSnapshot, NodeId, SnapshotMeta
 from faultlab.systems.raft.core.raft import Raft
 from faultlab.systems.raft.core.ready import ReceivedChunk, SnapshotChunkRequest
@@ -86,6 +87,7 @@ class SnapshotManager:
         self._scheduler = host.scheduler
         self._storage = host.storage
         self._disk = host.disk
+        self._memory = host.memory
         self._send = send
         self._on_taken = on_taken
         self._on_broken = on_broken
@@ -117,8 +119,14 @@ class SnapshotManager:
         storage = self._storage
         return storage.bytes_behind_snapshot >= self._limit_bytes and storage.log_bytes > self._max_log_bytes
 
+    @property
+    def log_memory_bytes(self) -> int:
+        """The memory that the applied entries after the snapshot take if all of them are loaded."""
+        entries = self._store.applied_index - self._core.snapshot.index
+        return self._storage.bytes_behind_snapshot + ENTRY_OVERHEAD_BYTES * entries
+
     def is_due(self) -> bool:
-        """Returns whether a follower needs a new snapshot, or the log has grown enough to take one.
+        """Returns whether a follower needs a new snapshot, or the log has outgrown its size or its memory.
 
         Poll this on a timer too: while writes are refused nothing is applied, and only a snapshot ends that.
         For the same reason a full log does not wait for a follower that is catching up.
@@ -127,11 +135,12 @@ class SnapshotManager:
             return False
         if self._core.needs_snapshot:
             return True
-        new_bytes = self._storage.bytes_behind_snapshot
-        if new_bytes < self._limit_bytes or self._store.applied_index <= self._core.snapshot.index:
+        size_share = self._storage.bytes_behind_snapshot / self._limit_bytes
+        memory_share = self.log_memory_bytes / self._memory.max_log_bytes
+        if (size_share < 1 and memory_share < 1) or self._store.applied_index <= self._core.snapshot.index:
             return False
         return (
-            new_bytes >= _RESTORE_FACTOR * self._limit_bytes
+            max(size_share, memory_share) >= _RESTORE_FACTOR
             or not self._core.is_restoring_follower
             or self.log_is_full
         )

@@ -22,6 +22,8 @@ GROUPS_CHANNEL = FIRST_CHANNEL
 
 CONTROL = -1
 """The pseudo-group of messages between nodes (replacement/rejoin.py)."""
+MEMORY = -3
+"""The pseudo-group of the nodes' reports of their memory (memory.py)."""
 ADDRESSED = -2
 """The pseudo-group of `[group, sender, recipient, payload]`, used if a Raft id differs from its node's name.
 """

@@ -16,6 +16,7 @@ from faultlab.systems.raft.core.raft import Raft
 from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.node.events import EventReporter
 from faultlab.systems.raft.node.host import Host
+from faultlab.systems.raft.node.memory import MemoryBudget
 from faultlab.systems.raft.node.raft_node import RaftNode
 from faultlab.systems.raft.settings import make_core_config
 
@@ -39,6 +40,7 @@ class SharedResources(NamedTuple):
     on_broken: Callable[[BaseException], None]
     core_settings: Callable[[CoreConfig], CoreConfig] = lambda config: config
     """Adjusts the core's settings, so that the simulator can use other sizes than a real process."""
+    memory: MemoryBudget = MemoryBudget()
 
 
 class GroupMember:
@@ -69,7 +71,9 @@ class GroupMember:
             shared.clock.monotonic_ns,
         )
         peers = shared.links.peers_for(group, member_id)
-        host = Host(shared.timer, shared.clock, storage, shared.disk, peers, shares_log=True)
+        host = Host(
+            shared.timer, shared.clock, storage, shared.disk, peers, shares_log=True, memory=shared.memory
+        )
         self.shard: ShardId | None = None
         """The group's shard according to the latest map; None until a map names it."""
         self.node = RaftNode(config, member_id, core, store, host, reporter, shared.on_broken)

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from faultlab.runtime.resp.encoder import error_line
+from faultlab.systems.raft.kv.growth import OUT_OF_MEMORY
 from faultlab.text import join_clauses
 
 MAX_NAMED_SHARDS = 4
@@ -34,10 +35,12 @@ def format_write_failure(failures: Sequence[Failure], shard_count: int) -> str:
     """Returns the error reply for a write that was sent to `shard_count` shards.
 
     The reply is UNKNOWN if some shard has or may have done the write; otherwise it has the first failure's
-    code. A single shard's error is returned unchanged.
+    code. A single shard's error is returned unchanged, and so is OOM from all shards.
     """
     if shard_count == 1:
         return failures[0].error
+    if [failure.error for failure in failures] == [OUT_OF_MEMORY] * shard_count:
+        return OUT_OF_MEMORY
     uncertain = [failure for failure in failures if _get_error_code(failure) == "UNKNOWN"]
     if uncertain or len(failures) < shard_count:
         outcome = "may have done it, the others have" if uncertain else "have not done it, the others have"

@@ -32,6 +32,8 @@ class Collection(msgspec.Struct):
     size: int
     generation: int
     """The copy-on-write generation; see `ListValue.generation`."""
+    counted_bytes: int = 0
+    """See `ListValue.counted_bytes`."""
     _ranked: list[tuple[float, bytes]] | None = None
 
     @property

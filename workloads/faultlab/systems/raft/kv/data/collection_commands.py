@@ -26,6 +26,7 @@ from faultlab.systems.raft.kv.data.instruction import (
     MAX_VALUE_BYTES,
     NOT_AN_INTEGER,
     READ_FLAGS,
+    REMOVE_FLAGS,
     REPLY_TOO_LONG,
     SYNTAX_ERROR,
     UNSTAMPED,
@@ -191,7 +192,7 @@ def _put_members(data: Keyspace, args: list[Any]) -> Result:
         return TOO_LARGE
     value = _make_writable(data, value)
     added = sum([value.put(member, payload) for member, payload in pairs])
-    data[key] = value
+    data.assign(key, value)
     return added
 
 
@@ -258,7 +259,7 @@ def _choose_positions(order: int, length: int, count: int, salt: bytes) -> Itera
 def _store_or_remove(data: Keyspace, key: bytes, value: Collection) -> None:
     """Stores the collection under its key, or removes the key if the collection is empty."""
     if value.items:
-        data[key] = value
+        data.assign(key, value)
     else:
         data.remove(key)
 
@@ -385,10 +386,9 @@ def _define_write(
     name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared], reveals: bool = False
 ) -> Command:
     """Returns the command table's entry for a collection write whose first argument is its only key."""
+    flags = WRITE_FLAGS if name in ("SADD", "HSET", "ZADD") else REMOVE_FLAGS
     return Command(
-        CommandSpec(
-            name, arity, Access.WRITE, summary, WRITE_FLAGS, 1, 1, 1, reveals, shape=_SHAPES.get(name)
-        ),
+        CommandSpec(name, arity, Access.WRITE, summary, flags, 1, 1, 1, reveals, shape=_SHAPES.get(name)),
         prepare,
     )
 
@@ -447,7 +447,7 @@ COMMANDS = (
 )
 
 INSTRUCTIONS = (
-    Instruction(Op.PUT_MEMBERS, 2, Access.WRITE, _put_members, _is_valid_put),
+    Instruction(Op.PUT_MEMBERS, 2, Access.WRITE, _put_members, _is_valid_put, grows=True),
     Instruction(Op.REMOVE_MEMBERS, 2, Access.WRITE, _remove_members, _is_valid_member_command),
     Instruction(Op.POP_MEMBERS, 2, Access.WRITE, _pop_members, _is_valid_pop, stamped=True),
     Instruction(

@@ -18,6 +18,7 @@ from faultlab.systems.raft.kv.data.instruction import (
     MAX_VALUE_BYTES,
     NOT_AN_INTEGER,
     READ_FLAGS,
+    REMOVE_FLAGS,
     SYNTAX_ERROR,
     UNSTAMPED,
     VALUE_TOO_LONG,
@@ -177,7 +178,7 @@ def _set_until(data: Keyspace, args: list[Any]) -> Result:
         return WRONG_TYPE
     stored = not (flags & SetFlags.NX and old is not None) and not (flags & SetFlags.XX and old is None)
     if stored:
-        data[key] = value
+        data.assign(key, value)
         if when != _KEEP:
             data.expire_at(key, amount_ms if when == _AT else data.now_ms + amount_ms)
     if returns_old:
@@ -283,7 +284,8 @@ def _is_valid_tick(args: list[Any]) -> bool:
 
 def _define_write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
     """Returns the command table's entry for a write whose first argument is its only key."""
-    return Command(CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1), prepare)
+    flags = WRITE_FLAGS if name in ("SETEX", "PSETEX") else REMOVE_FLAGS
+    return Command(CommandSpec(name, arity, Kind.WRITE, summary, flags, 1, 1, 1), prepare)
 
 
 def _define_ttl_read(name: str, summary: str, unit_ms: int, absolute: bool) -> Command:
@@ -342,7 +344,7 @@ COMMANDS = (
 )
 
 INSTRUCTIONS = (
-    Instruction(Op.SET_UNTIL, 2, Kind.WRITE, _set_until, _is_valid_set_until, stamped=True),
+    Instruction(Op.SET_UNTIL, 2, Kind.WRITE, _set_until, _is_valid_set_until, stamped=True, grows=True),
     Instruction(Op.EXPIRE, 2, Kind.WRITE, _expire, _is_valid_expire, stamped=True),
     Instruction(Op.PERSIST, 2, Kind.WRITE, _persist, is_key),
     Instruction(Op.TTL, 2, Kind.READ, _ttl, _is_valid_ttl, stamped=True),

@@ -98,6 +98,8 @@ class Instruction(NamedTuple):
     If so, its last argument is UNSTAMPED, which the leader replaces with its clock. Log time
     (`Keyspace.now_ms`) advances to that timestamp before a write runs.
     """
+    grows: bool = False
+    """Whether a full store refuses the operation. Its commands have WRITE_FLAGS."""
 
 
 encode = msgspec.msgpack.Encoder().encode
@@ -111,6 +113,8 @@ REPLY_TOO_LONG = error_line(
 )
 
 WRITE_FLAGS = ("write", "denyoom")
+REMOVE_FLAGS = ("write",)
+"""For the writes that remove data or change a deadline, which a full store accepts."""
 READ_FLAGS = ("readonly",)
 
 

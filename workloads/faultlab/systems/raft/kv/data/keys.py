@@ -6,7 +6,7 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import CommandSpec, Kind
 from faultlab.systems.raft.kv.data.instruction import (
     READ_FLAGS,
-    WRITE_FLAGS,
+    REMOVE_FLAGS,
     Command,
     Instruction,
     Op,
@@ -34,10 +34,10 @@ def _type(data: Keyspace, args: list[Any]) -> Result:
 
 COMMANDS = (
     Command(
-        CommandSpec("DEL", -2, Kind.WRITE, "Removes keys; returns how many existed.", WRITE_FLAGS, 1, -1, 1),
+        CommandSpec("DEL", -2, Kind.WRITE, "Removes keys; returns how many existed.", REMOVE_FLAGS, 1, -1, 1),
         prepare_keys(Op.DEL),
     ),
-    Command(CommandSpec("UNLINK", -2, Kind.WRITE, "As DEL.", WRITE_FLAGS, 1, -1, 1), prepare_keys(Op.DEL)),
+    Command(CommandSpec("UNLINK", -2, Kind.WRITE, "As DEL.", REMOVE_FLAGS, 1, -1, 1), prepare_keys(Op.DEL)),
     Command(
         CommandSpec("EXISTS", -2, Kind.READ, "How many of the keys exist.", READ_FLAGS, 1, -1, 1),
         prepare_keys(Op.EXISTS),

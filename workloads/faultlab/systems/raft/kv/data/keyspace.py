@@ -5,7 +5,7 @@ the key exists, whatever any clock says.
 """
 
 import heapq
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from itertools import count
 from typing import TypeAlias
 
@@ -23,6 +23,14 @@ MAX_EXPIRED_AT_ONCE = 10_000
 _SPARE_DEADLINES = 1000
 _SPARE_KEYS = 10_000
 
+# The memory that CPython takes besides the contents, with hash tables of average fullness.
+_KEY_BYTES = 160
+_DEADLINE_BYTES = 160
+_CONTAINER_BYTES = 256
+_LIST_ITEM_BYTES = 40
+_MEMBER_BYTES = 128
+"""Besides the overhead in `Collection.size`. Includes the ranking, which a read may build at any time."""
+
 WRONG_TYPE = error_line("WRONGTYPE Operation against a key holding the wrong kind of value")
 
 
@@ -33,6 +41,8 @@ class ListValue(msgspec.Struct):
     size: int
     generation: int
     """The generation in which this object was created. Older objects are shared with a frozen copy."""
+    counted_bytes: int = 0
+    """The memory with which its keyspace has counted the value."""
 
 
 Value: TypeAlias = bytes | ListValue | Collection
@@ -51,11 +61,12 @@ def type_name(value: Value | None) -> str:
 class Keyspace(dict[bytes, Value]):
     """The map from keys to values, with the keys' deadlines.
 
-    To change a value and keep its deadline (INCR, RPUSH), use `data[key] = value`. To replace a value and
-    clear its deadline (SET), use `put`. To delete a key, use `remove`.
+    To change a value and keep its deadline (INCR, RPUSH), use `assign`, also after a change in place. To
+    replace a value and clear its deadline (SET), use `put`. To delete a key, use `remove`. Only these keep
+    `used_bytes` and the index up to date.
     """
 
-    __slots__ = ("_queue", "expires", "generation", "index", "now_ms")
+    __slots__ = ("_keys_bytes", "_queue", "expires", "generation", "index", "now_ms")
 
     def __init__(
         self, data: Data | None = None, expires: Mapping[bytes, int] | None = None, now_ms: int = 0
@@ -72,10 +83,34 @@ class Keyspace(dict[bytes, Value]):
         heapq.heapify(self._queue)
         self.index: KeyIndex | None = None
         """The index for SCAN, which the first scan builds."""
+        self._keys_bytes = (
+            _KEY_BYTES * len(self) + sum(map(len, self)) + sum(map(_estimate_bytes, self.values()))
+        )
+
+    @property
+    def used_bytes(self) -> int:
+        """The estimated memory of the keys, values and deadlines. It depends only on the contents."""
+        return self._keys_bytes + _DEADLINE_BYTES * len(self.expires)
+
+    def assign(self, key: bytes, value: Value) -> None:
+        """Sets a value and keeps the key's deadline."""
+        old = self.get(key)
+        self[key] = value
+        if old is None:
+            self._keys_bytes += _KEY_BYTES + len(key) + _estimate_bytes(value)
+            if self.index is not None:
+                self.index.add(key)
+                if self.index.size > 2 * len(self) + _SPARE_KEYS:
+                    self.index = None
+        elif type(old) is bytes and type(value) is bytes:
+            self._keys_bytes += len(value) - len(old)
+        else:
+            self._keys_bytes -= len(old) if isinstance(old, bytes) else old.counted_bytes
+            self._keys_bytes += _estimate_bytes(value)
 
     def put(self, key: bytes, value: Value) -> None:
         """Sets a value and clears the key's deadline."""
-        self[key] = value
+        self.assign(key, value)
         if self.expires:
             self.expires.pop(key, None)
 
@@ -83,7 +118,12 @@ class Keyspace(dict[bytes, Value]):
         """Removes a key; returns its value, or None if it was missing."""
         if self.expires:
             self.expires.pop(key, None)
-        return self.pop(key, None)
+        old = self.pop(key, None)
+        if old is not None:
+            self._keys_bytes -= (
+                _KEY_BYTES + len(key) + (len(old) if isinstance(old, bytes) else old.counted_bytes)
+            )
+        return old
 
     def expire_at(self, key: bytes, deadline_ms: int) -> None:
         """Sets an existing key's deadline in log time; a past deadline removes it at once."""
@@ -103,7 +143,7 @@ class Keyspace(dict[bytes, Value]):
         expired: list[bytes] = []
         while self.is_due(now_ms) and len(expired) < MAX_EXPIRED_AT_ONCE:
             _, key = heapq.heappop(self._queue)
-            del self[key], self.expires[key]
+            self.remove(key)
             expired.append(key)
         return expired
 
@@ -121,28 +161,10 @@ class Keyspace(dict[bytes, Value]):
         return False
 
 
-class IndexedKeyspace(Keyspace):
-    """A keyspace that has been scanned, and so adds new keys to its index."""
-
-    __slots__ = ()
-
-    def __setitem__(self, key: bytes, value: Value) -> None:
-        if key not in self and self.index is not None:
-            self.index.add(key)
-            if self.index.size > 2 * len(self) + _SPARE_KEYS:
-                self.index = None
-        super().__setitem__(key, value)
-
-    def update(self, pairs: Iterable[tuple[bytes, Value]]) -> None:  # type: ignore[override]
-        """Sets and indexes several keys, for MSET."""
-        for key, value in pairs:
-            self[key] = value
-
-
-def ensure_index(data: Keyspace) -> KeyIndex:
-    """Returns the keyspace's index, creating it if there is none. A new index still has to be built."""
-    if data.index is None:
-        data.index = KeyIndex(data)
-        # Change the class in place, since the map is shared. Until the first scan, writes pay nothing for it.
-        data.__class__ = IndexedKeyspace
-    return data.index
+def _estimate_bytes(value: Value) -> int:
+    """Returns a value's memory. A list or collection remembers it, since it is changed in place."""
+    if isinstance(value, bytes):
+        return len(value)
+    item_bytes = _LIST_ITEM_BYTES if isinstance(value, ListValue) else _MEMBER_BYTES
+    value.counted_bytes = _CONTAINER_BYTES + value.size + item_bytes * len(value.items)
+    return value.counted_bytes

@@ -23,8 +23,8 @@ from faultlab.systems.raft.kv.data.instruction import (
     encode,
     parse_integer,
 )
-from faultlab.systems.raft.kv.data.key_index import BUCKETS
-from faultlab.systems.raft.kv.data.keyspace import Keyspace, ensure_index, type_name
+from faultlab.systems.raft.kv.data.key_index import BUCKETS, KeyIndex
+from faultlab.systems.raft.kv.data.keyspace import Keyspace, type_name
 
 MAX_KEYS = 50_000
 """The most keys that KEYS scans; more would block other clients."""
@@ -103,7 +103,9 @@ def _scan(data: Keyspace, args: list[Any]) -> Result:
     A cursor is the number of the next bucket plus one. It does not advance while the index is being built.
     """
     _, cursor, pattern, count, kind, prefixes = args
-    index = ensure_index(data)
+    if data.index is None:
+        data.index = KeyIndex(data)
+    index = data.index
     bucket = max(cursor - 1, 0)
     if not index.build_step():
         return [b"%d" % (bucket + 1), []]

@@ -16,6 +16,7 @@ from faultlab.systems.raft.kv.data.instruction import (
     MAX_REPLY_BYTES,
     NOT_AN_INTEGER,
     READ_FLAGS,
+    REMOVE_FLAGS,
     REPLY_TOO_LONG,
     WRITE_FLAGS,
     Command,
@@ -102,7 +103,7 @@ def _push(data: Keyspace, args: list[Any]) -> Result:
     else:
         value.items += items
     value.size += added
-    data[key] = value
+    data.assign(key, value)
     return len(value.items)
 
 
@@ -130,7 +131,7 @@ def _pop(data: Keyspace, args: list[Any]) -> Result:
         value = make_writable(data, value)
         del value.items[slice(None, pop_count) if end == _LEFT else slice(-pop_count, None)]
         value.size -= size
-        data[key] = value
+        data.assign(key, value)
     return popped[0] if count == _NO_COUNT else list[Result](popped)
 
 
@@ -187,8 +188,9 @@ def _define_write(name: str, arity: int, summary: str, prepare: Callable[[list[b
     """Returns the command table's entry for a list write; a pop is marked as revealing data."""
     reveals = name.endswith("POP")
     shape: Shape | None = "arrayIfCount" if reveals else None
+    flags = REMOVE_FLAGS if reveals else WRITE_FLAGS
     return Command(
-        CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1, reveals, shape=shape), prepare
+        CommandSpec(name, arity, Kind.WRITE, summary, flags, 1, 1, 1, reveals, shape=shape), prepare
     )
 
 
@@ -211,8 +213,8 @@ COMMANDS = (
 )
 
 INSTRUCTIONS = (
-    Instruction(Op.RPUSH, 1, Kind.WRITE, _push, is_key_with_values),
-    Instruction(Op.LPUSH, 2, Kind.WRITE, _push, is_key_with_values),
+    Instruction(Op.RPUSH, 1, Kind.WRITE, _push, is_key_with_values, grows=True),
+    Instruction(Op.LPUSH, 2, Kind.WRITE, _push, is_key_with_values, grows=True),
     Instruction(Op.POP, 2, Kind.WRITE, _pop, _is_valid_pop),
     Instruction(Op.LRANGE, 1, Kind.READ, _lrange, _is_valid_lrange),
     Instruction(Op.LLEN, 1, Kind.READ, _llen, is_key),

@@ -16,6 +16,7 @@ from faultlab.systems.raft.kv.data.instruction import (
     MAX_VALUE_BYTES,
     NOT_AN_INTEGER,
     READ_FLAGS,
+    REMOVE_FLAGS,
     REPLY_TOO_LONG,
     VALUE_TOO_LONG,
     WRITE_FLAGS,
@@ -130,7 +131,7 @@ def _set(data: Keyspace, args: list[Any]) -> Result:
     Returns the old value with GET; otherwise OK, or None if NX or XX prevented the write.
     """
     if len(args) == 3:
-        data[args[1]] = args[2]
+        data.assign(args[1], args[2])
         if data.expires:
             data.expires.pop(args[1], None)
         return "+OK"
@@ -161,7 +162,7 @@ def _incr(data: Keyspace, args: list[Any]) -> Result:
     total: int = current + step
     if not INT64_MIN <= total <= INT64_MAX:
         return _OVERFLOW
-    data[key] = b"%d" % total
+    data.assign(key, b"%d" % total)
     return total
 
 
@@ -174,16 +175,14 @@ def _cas(data: Keyspace, args: list[Any]) -> Result:
     value = data.get(key)
     if value != expected:
         return 0 if value is None or type(value) is bytes else WRONG_TYPE
-    data[key] = new
+    data.assign(key, new)
     return 1
 
 
 def _mset(data: Keyspace, args: list[Any]) -> Result:
     """Sets each key to its value, removes the keys' deadlines, and returns OK."""
-    data.update(zip(args[1::2], args[2::2], strict=True))
-    if data.expires:
-        for key in args[1::2]:
-            data.expires.pop(key, None)
+    for key, value in zip(args[1::2], args[2::2], strict=True):
+        data.put(key, value)
     return "+OK"
 
 
@@ -195,8 +194,8 @@ def _append(data: Keyspace, args: list[Any]) -> Result:
         return WRONG_TYPE
     if len(value) + len(suffix) > MAX_VALUE_BYTES:
         return VALUE_TOO_LONG
-    data[key] = value = value + suffix
-    return len(value)
+    data.assign(key, value + suffix)
+    return len(value) + len(suffix)
 
 
 def _setnx(data: Keyspace, args: list[Any]) -> Result:
@@ -308,7 +307,9 @@ COMMANDS = (
         _prepare_getset,
     ),
     Command(
-        CommandSpec("GETDEL", 2, Kind.WRITE, "Removes a key; returns its value.", WRITE_FLAGS, 1, 1, 1, True),
+        CommandSpec(
+            "GETDEL", 2, Kind.WRITE, "Removes a key; returns its value.", REMOVE_FLAGS, 1, 1, 1, True
+        ),
         prepare_keys(Op.GETDEL),
     ),
     Command(
@@ -329,12 +330,12 @@ COMMANDS = (
 )
 
 INSTRUCTIONS = (
-    Instruction(Op.SET, 1, Kind.WRITE, _set, _is_valid_set),
-    Instruction(Op.INCR, 1, Kind.WRITE, _incr, _is_valid_incr),
-    Instruction(Op.CAS, 1, Kind.WRITE, _cas, _is_valid_cas),
-    Instruction(Op.MSET, 1, Kind.WRITE, _mset, _is_valid_mset, slice(1, None, 2)),
-    Instruction(Op.APPEND, 2, Kind.WRITE, _append, _is_key_with_value),
-    Instruction(Op.SETNX, 2, Kind.WRITE, _setnx, _is_key_with_value),
+    Instruction(Op.SET, 1, Kind.WRITE, _set, _is_valid_set, grows=True),
+    Instruction(Op.INCR, 1, Kind.WRITE, _incr, _is_valid_incr, grows=True),
+    Instruction(Op.CAS, 1, Kind.WRITE, _cas, _is_valid_cas, grows=True),
+    Instruction(Op.MSET, 1, Kind.WRITE, _mset, _is_valid_mset, slice(1, None, 2), grows=True),
+    Instruction(Op.APPEND, 2, Kind.WRITE, _append, _is_key_with_value, grows=True),
+    Instruction(Op.SETNX, 2, Kind.WRITE, _setnx, _is_key_with_value, grows=True),
     Instruction(Op.GETDEL, 2, Kind.WRITE, _getdel, is_key),
     Instruction(Op.GET, 1, Kind.READ, _get, is_key),
     Instruction(Op.MGET, 1, Kind.READ, _mget, are_keys),

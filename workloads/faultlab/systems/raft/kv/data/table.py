@@ -5,7 +5,7 @@
 1. a `Command` in COMMANDS: how clients send it, and the function that checks and encodes it;
 2. an `Instruction` in INSTRUCTIONS: a new number in `Op` (logs store the numbers, so never reuse or change
    one), the log format version that introduces it, the function that executes it, the validator of its
-   arguments, and which arguments are keys that it may change, unless only the first is.
+   arguments, which arguments are keys that it may change, unless only the first is, and whether it adds data.
 
 List a new module in `_MODULES`. Everything else follows from the rows: REQ, transactions, permissions,
 forwarding by followers, and the gate that keeps a new command out of the log while a member runs an older
