@@ -29,6 +29,7 @@ from faultlab_operator.children.members import (
     build_stateful_set,
     list_member_mounts,
 )
+from faultlab_operator.children.memory_limit import add_memory_limit
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.quantities import parse_quantity
 from faultlab_operator.systems.raft.resource import RaftCluster
@@ -152,7 +153,7 @@ def build_raft_children(
     selector = build_raft_selector(cluster)
     config = build_raft_config(cluster, membership)
     metadata = build_child_metadata(name, "RaftCluster", cluster.metadata, labels)
-    pod = _build_pod_spec(cluster, image, pulls)
+    pod = add_memory_limit(_build_pod_spec(cluster, image, pulls))
     storage = cluster.spec.storage
     return [
         build_config_map(f"{name}-config", "RaftCluster", cluster.metadata, labels, config),

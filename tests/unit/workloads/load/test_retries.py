@@ -67,9 +67,16 @@ def test_a_write_whose_reply_is_lost_is_sent_again_elsewhere_under_its_number_an
     assert home.commands[1][2] != home.commands[0][2], "each operation has a number of its own"
 
 
-@pytest.mark.parametrize("doubt", [b"-UNKNOWN not decided in time\r\n", None])
+@pytest.mark.parametrize(
+    ("doubt", "refusal"),
+    [
+        (b"-UNKNOWN not decided in time\r\n", b"-NOTLEADER no leader is known here\r\n"),
+        (None, b"-NOTLEADER no leader is known here\r\n"),
+        (None, b"-OOM command not allowed\r\n"),
+    ],
+)
 def test_refusals_of_what_was_sent_again_are_no_answer_and_it_is_info_only_after_the_limit(
-    tmp_path: Path, doubt: bytes | None, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, doubt: bytes | None, refusal: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # What is left of the limit is an attempt's real timeout, so even the last tenth must be long.
     monkeypatch.setattr("faultlab.load.client.RETRY_PAUSE_S", 10.0)
@@ -80,7 +87,7 @@ def test_refusals_of_what_was_sent_again_are_no_answer_and_it_is_info_only_after
             return meta(b":7\r\n")
         return meta(doubt) if doubt and len(home.commands) == 1 else None
 
-    refused = meta(b"-NOTLEADER no leader is known here; nothing happened, try again\r\n")
+    refused = meta(refusal)
     with serving(unsure) as home, serving(lambda _: refused) as other:
         lab = Lab(
             tmp_path, home.port, other_ports=(other.port,), retry_limit_s=100, clock=clock, sleep=clock.sleep
@@ -96,7 +103,9 @@ def test_refusals_of_what_was_sent_again_are_no_answer_and_it_is_info_only_after
     assert later.member == "m-0"
 
 
-@pytest.mark.parametrize("refusal", [b"-NOTLEADER x\r\n", b"-BUSY x\r\n", b"-MOVED 0 127.0.0.1:1\r\n"])
+@pytest.mark.parametrize(
+    "refusal", [b"-NOTLEADER x\r\n", b"-BUSY x\r\n", b"-OOM x\r\n", b"-MOVED 0 127.0.0.1:1\r\n"]
+)
 def test_what_was_refused_when_it_was_sent_first_certainly_failed_and_is_not_sent_again(
     tmp_path: Path, refusal: bytes
 ) -> None:

@@ -19,6 +19,7 @@ from faultlab.systems.raft.identity import choose_identity
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.node.events import EventReporter
 from faultlab.systems.raft.node.host import Host
+from faultlab.systems.raft.node.memory import MemoryBudget
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL, RaftNode
 from faultlab.systems.raft.settings import make_core_config
 from faultlab.systems.raft.storage.errors import DamagedLog
@@ -128,7 +129,13 @@ HOST = "fd00::1"
 class Trio:
     """Three real nodes with real logs, and time that passes only in `run`."""
 
-    def __init__(self, directory: Path, older: Collection[str] = (), **settings: Any) -> None:
+    def __init__(
+        self,
+        directory: Path,
+        older: Collection[str] = (),
+        memory: MemoryBudget | None = None,
+        **settings: Any,
+    ) -> None:
         """`older` names the members that announce only the first version of the log's commands."""
         self.loop = Loop()
         self.down: set[str] = set()
@@ -159,16 +166,17 @@ class Trio:
                 name,
                 core,
                 store,
-                Host(self.loop, clock, storage, self.disks[name], wires),
+                Host(self.loop, clock, storage, self.disks[name], wires, memory=memory or MemoryBudget()),
                 EventReporter(name, clock, 0.01, "i"),
                 on_broken=partial(self._broke, name),
             )
 
     def close(self) -> None:
-        for disk, storage in zip(self.disks.values(), self._storages, strict=True):
+        for disk in self.disks.values():
             disk.stalled = False
             disk.resume()
-            storage.close()
+        while self._storages:
+            self._storages.pop().close()
 
     def turn(self) -> None:
         while self.loop.due:

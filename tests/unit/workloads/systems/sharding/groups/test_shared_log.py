@@ -171,3 +171,20 @@ def test_after_any_stop_each_group_has_what_was_synced(tmp_path, turns, seed):
     log = opened(tmp_path, turns)
     start()
     log.close()
+
+
+def test_a_start_does_not_keep_the_entries_that_a_groups_snapshot_covers(tmp_path, turns):
+    log = opened(tmp_path, turns)
+    log.create_group(1, Founding(1, MEMBERS))
+    storage, _ = log.open(1)
+    storage.add_entries(entries(1, 1000))
+    storage.start_sync(turns, nothing)
+    storage.open_snapshot_writer().finish(SnapshotMeta(990, 1, MEMBERS))
+    turns.go()
+    written_bytes = storage.log_bytes
+    log.close()
+    log = opened(tmp_path, turns)
+    storage, recovered = log.open(1)
+    assert recovered.entries == entries(991, 10)
+    assert storage.log_bytes < written_bytes / 50
+    log.close()

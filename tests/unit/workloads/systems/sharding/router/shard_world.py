@@ -102,7 +102,9 @@ class Answer:
 class World:
     """A store of some nodes."""
 
-    def __init__(self, *, nodes=4, shards=8, seed=1, partitioning=None, capacity=None, readers=0):
+    def __init__(
+        self, *, nodes=4, shards=8, seed=1, partitioning=None, capacity=None, readers=0, memory_limits=()
+    ):
         self.loop, self.down, self.frames = Loop(), set(), 0
         self.names = [f"n{number}" for number in range(nodes)]
         settings = [
@@ -124,6 +126,7 @@ class World:
             files = SimFiles(random.Random(name))
             log = open_shared_log(files, Path("/data"), "t", name, self.loop, disk)
             under = NodeHost(log, self.loop, clock, disk, Wires(self, name), random.Random(f"{seed}/{name}"))
+            under = under._replace(memory_limit_bytes=dict(memory_limits).get(name))
             node = ShardNode(config, name, under, EventEmitter(name, clock, "i"), self._broken)
             self.nodes[name] = node
             node.enable_hot_key_rules()
