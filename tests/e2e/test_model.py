@@ -25,7 +25,8 @@ FIXED_SEEDS = [
     pytest.param("raft", 37634, marks=pytest.mark.extended),
     # A child is deleted, a container killed, the world restarted, and a pod deleted.
     pytest.param("locks", 184, marks=pytest.mark.extended),
-    # The load is killed, the store is created again and edited, and its StatefulSet is deleted.
+    # The load is killed, the store is created again with a mistyped image, corrected and edited, and its
+    # StatefulSet is deleted.
     pytest.param("sharding", 12847, marks=pytest.mark.extended),
     # The broker loses its volume, and then the orders' database.
     pytest.param("shop", 7, marks=pytest.mark.soak),

@@ -26,6 +26,7 @@ def test_every_action_is_drawn_and_a_shorter_sequence_is_a_prefix():
     for system in TABLE.values():
         steps = draw_sequence(system, 7, 200).steps
         assert {step.action for step in steps} == set(Action)
+        assert {step.mistyped for step in steps} == {None, *system.image_fields}
         assert draw_sequence(system, 7, 3).steps == steps[:3]
 
 

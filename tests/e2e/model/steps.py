@@ -41,6 +41,8 @@ class Step(NamedTuple):
     """The operator crashes after so many writes from the step's start. None leaves it alone."""
     pause_s: float | None
     """The time until the next step. None waits until the system has recovered."""
+    mistyped: str | None
+    """A field whose image is mistyped at first, and corrected once a pod has failed to start."""
 
 
 class Sequence(NamedTuple):
@@ -62,7 +64,11 @@ def draw_sequence(system: System, seed: int, length: int = DEFAULT_LENGTH) -> Se
             desired = desired._replace(spec=rng.randrange(len(system.specs)))
         crash_after = rng.randrange(8) if rng.random() < 0.4 else None
         pause_s = rng.choice((0.0, 0.3, 1.0, 2.0, None))
-        steps.append(Step(action, desired, rng.randrange(1000), crash_after, pause_s))
+        pick = rng.randrange(1000)
+        mistyped = None
+        if action in (Action.EDIT, Action.RECREATE) and system.image_fields and pick >= 600:
+            mistyped = system.image_fields[pick % len(system.image_fields)]
+        steps.append(Step(action, desired, pick, crash_after, pause_s, mistyped))
     return Sequence(first, steps)
 
 

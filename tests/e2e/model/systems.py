@@ -48,6 +48,8 @@ class System(NamedTuple):
     """The operations of its standing load. None if it takes no load."""
     editable: bool = False
     """Whether an edit may turn any of `specs` into any other. Otherwise only the load is edited."""
+    image_fields: tuple[str, ...] = ("image",)
+    """The fields that name an image of every spec's pods."""
     after_volume_loss: Callable[[Object, str], AfterVolumeLoss] = lambda _spec, _claim: (
         AfterVolumeLoss.KEEPS_DATA
     )
@@ -120,6 +122,7 @@ TABLE = {
         GuardClient,
         entrance="guard",
         mix=None,
+        image_fields=(),
         editable=True,
         soak_seeds=30,
     ),
@@ -169,6 +172,7 @@ TABLE = {
             {"replicas": 3, "replication": "quorum", "failover": {"mode": "quorum"}},
         ),
         SqlClient,
+        image_fields=("image", "serverImage"),
         after_volume_loss=_promise_of_postgres,
     ),
     "shop": System(
@@ -177,6 +181,7 @@ TABLE = {
         ShopClient,
         entrance="orders-0",
         mix={"read": 80, "write": 0, "order": 20},
+        image_fields=("image", "databaseImage"),
         after_volume_loss=_promise_of_the_shop,
     ),
 }

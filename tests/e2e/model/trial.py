@@ -35,6 +35,7 @@ from tests.support.polling import SLOWDOWN
 RECOVERS_WITHIN_S = 40 * SLOWDOWN
 """A container that crashes three times has waited 30 s for its restarts."""
 NOTICES_WITHIN_S = 5 * SLOWDOWN
+NO_SUCH_IMAGE = "registry.invalid/mistyped:1"
 POLL_S = 0.3
 PROBE_EVERY_S = 1.0
 
@@ -120,7 +121,7 @@ class Trial:
             self._world.crash_operator_after(step.crash_after)
         match step.action:
             case Action.EDIT:
-                self._apply(step.desired)
+                self._apply(step.desired, step.mistyped)
             case Action.KILL_CONTAINER:
                 self._wait("a container can be killed", lambda: self._kill_container(step.pick))
             case Action.DELETE_POD:
@@ -132,7 +133,7 @@ class Trial:
                     self._pick_child(step.pick, lambda kind: kind not in ("Pod", "PersistentVolumeClaim"))
                 )
             case Action.RECREATE:
-                self._recreate(step.desired)
+                self._recreate(step.desired, step.mistyped)
             case Action.RESTART_WORLD:
                 self._restart_world(crash=step.pick % 2 == 1)
         if alone or step.pause_s is None:
@@ -146,10 +147,23 @@ class Trial:
             self._probe()
             time.sleep(POLL_S)
 
-    def _apply(self, desired: Desired) -> None:
+    def _apply(self, desired: Desired, mistyped: str | None = None) -> None:
         self._desired = desired
+        if mistyped is not None:
+            self._say(f"apply the next spec with a mistyped {mistyped}")
+            system, *load = self._manifests
+            self._world.put(NAMESPACE, system | {"spec": system["spec"] | {mistyped: NO_SUCH_IMAGE}}, *load)
+            self._wait("a pod cannot start", lambda: [] if self._has_failed_pull() else ["none has tried"])
         self._say(f"apply {self._system.specs[desired.spec]} with {desired.users} users")
         self._world.put(NAMESPACE, *self._manifests)
+
+    def _has_failed_pull(self) -> bool:
+        return any(
+            container["image"] == NO_SUCH_IMAGE
+            and "Pull" in container["state"].get("waiting", {}).get("reason", "")
+            for pod in self._world.objects("pod", NAMESPACE)
+            for container in pod.get("status", {}).get("containerStatuses", ())
+        )
 
     def _kill_container(self, pick: int) -> list[str]:
         running = []
@@ -196,14 +210,14 @@ class Trial:
             )
             self._recreate(self._desired)
 
-    def _recreate(self, desired: Desired) -> None:
+    def _recreate(self, desired: Desired, mistyped: str | None = None) -> None:
         self._delete_resources()
-        self._create(desired)
+        self._create(desired, mistyped)
 
-    def _create(self, desired: Desired) -> None:
+    def _create(self, desired: Desired, mistyped: str | None = None) -> None:
         self._client = self._system.client(self._world, self._system.kind)
         self._is_data_promised = True
-        self._apply(desired)
+        self._apply(desired, mistyped)
 
     def _delete(self, obj: Object) -> None:
         name = obj["metadata"]["name"]
