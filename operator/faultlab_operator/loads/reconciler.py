@@ -11,8 +11,9 @@ from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import FOLLOW_MEMBERS, LoadOffer, LoadProgress, LoadStatus
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
+from faultlab_kube.objects import get_annotations
 from faultlab_operator.children.apply import ChildrenApplier
-from faultlab_operator.children.common import Object, compute_digest
+from faultlab_operator.children.common import CONFIG_HASH, Object, compute_digest
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.children.standing_pod import delete_if_obsolete, has_ended, keep_pod
@@ -256,8 +257,7 @@ class LoadTestReconciler:
         if progress is not None and is_standing(load):
             load.status.restarts = progress.restarts
         if problem := describe_image_problem(load, pod):
-            await self._write_status(load, "Failed", False, "BadImage", problem)
-            return None
+            return await self._reconcile_bad_image(load, pod, problem)
         if is_terminating(pod) and not can_restart(load):
             await self._report_end(load, POD_GONE, f"the load's pod {load.status.pod} was deleted")
             return None
@@ -279,6 +279,24 @@ class LoadTestReconciler:
         if system is not None:
             await self._send_member_addresses(load, system, status)
         return await self._report_progress(key, load, pod, status, progress or LoadProgress())
+
+    async def _reconcile_bad_image(
+        self, load: LoadTest, pod: Mapping[str, Any], problem: str
+    ) -> float | None:
+        """Fails a load that runs once. A standing load waits, and gets a new pod when its spec is corrected.
+
+        Returns the requeue delay, or None after the end.
+        """
+        if not can_restart(load):
+            await self._write_status(load, "Failed", False, "BadImage", problem)
+            return None
+        await self._write_status(load, "Starting", False, "BadImage", problem)
+        if (system := self._find_system(load)) is not None:
+            config_hash = self._hash_settings(load, system)
+            # A pod that has ended would otherwise be replaced again and again, with the same image.
+            if get_annotations(pod).get(CONFIG_HASH) != config_hash:
+                await delete_if_obsolete(self._services, pod, config_hash)
+        return REQUEUE_S
 
     async def _update_children(
         self, key: Key, load: LoadTest, system: Resource, pod: Mapping[str, Any]

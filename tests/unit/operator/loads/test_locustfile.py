@@ -128,6 +128,35 @@ async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not
     lab.set_pod_status("mine-load", {"phase": "Pending", "containerStatuses": [container]})
     await until(lambda: ready(lab)["reason"] == "BadImage")
     assert_mentions(ready(lab)["message"], "example/load:1", "pulled", "not found")
+    assert (lab.get("LoadTest", "mine") or {})["status"]["phase"] == "Failed"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("phase", "state"),
+    [
+        ("Pending", {"waiting": {"reason": "ErrImagePull"}}),
+        ("Failed", {"terminated": {"reason": "StartError", "exitCode": 128}}),
+    ],
+)
+async def test_a_standing_load_gets_a_new_pod_once_its_image_is_corrected(
+    lab: Lab, phase: str, state: dict[str, Any]
+) -> None:
+    def apply(image: str) -> None:
+        locustfile = {"inline": "code", "image": image}
+        lab.apply("LoadTest", "mine", {"system": SYSTEM, "record": False, "locustfile": locustfile})
+
+    def list_images() -> list[str]:
+        pod = lab.get("Pod", "mine-load")
+        return [container["image"] for container in pod["spec"]["containers"]] if pod else []
+
+    apply("example/laod:1")
+    await until(list_images)
+    lab.set_pod_status("mine-load", {"phase": phase, "containerStatuses": [{"name": "load", "state": state}]})
+    await until(lambda: ready(lab).get("reason") == "BadImage")
+
+    apply("example/load:1")
+    await until(lambda: list_images() == ["example/load:1"], within_s=30)
 
 
 @pytest.mark.slow
