@@ -44,6 +44,7 @@ from faultlab_operator.resources.base import (
     StatusName,
     Text,
     Time,
+    build_unchanged_expression,
     find_condition,
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
@@ -497,13 +498,9 @@ UNCHANGED: Final = "self.spec == oldSelf.spec"
 
 
 def _make_immutability_rule(spec: type[FaultSpec]) -> str:
-    """Returns the CEL rule that only `paused` may change in the spec.
-
-    CEL cannot leave a field out of a comparison, so the rule compares all the other fields.
-    """
-    names = [field.alias or name for name, field in spec.model_fields.items() if name != "paused"]
-    same = "(has(self.spec.X) ? has(oldSelf.spec.X) && self.spec.X == oldSelf.spec.X : !has(oldSelf.spec.X))"
-    return f"{UNCHANGED} ? true : {' && '.join(same.replace('X', name) for name in names)}"
+    """Returns the CEL rule that only `paused` may change in the spec."""
+    paths = [f"spec.{field.alias or name}" for name, field in spec.model_fields.items() if name != "paused"]
+    return f"{UNCHANGED} ? true : {build_unchanged_expression(paths)}"
 
 
 class Interruption(NamedTuple):

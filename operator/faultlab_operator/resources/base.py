@@ -74,6 +74,15 @@ class Rule:
     transition: bool = False
 
 
+def build_unchanged_expression(paths: Iterable[str]) -> str:
+    """Returns a CEL expression that is true if an update leaves each of these fields equal, or still unset.
+
+    CEL cannot leave a field out of a comparison, so a rule that exempts one has to compare all the others.
+    """
+    same = "(has(self.X) ? has(oldSelf.X) && self.X == oldSelf.X : !has(oldSelf.X))"
+    return " && ".join(same.replace("X", path) for path in paths)
+
+
 def build_system_name_rules(max_length: int, derived: str = "member") -> tuple[Rule, ...]:
     """Returns the rules for the length and form of the name of a resource whose pods are named after it."""
     return (

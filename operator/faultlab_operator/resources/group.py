@@ -1,9 +1,10 @@
 """The base models of small systems, whose members each have a role and a pod."""
 
-from typing import Annotated, ClassVar, Final
+from typing import Annotated, Any, ClassVar, Final
 
 from pydantic import Field
 
+from faultlab.text import join_names
 from faultlab_operator.resources.base import (
     AGE,
     NO_LOAD_SUFFIX_RULE,
@@ -15,6 +16,7 @@ from faultlab_operator.resources.base import (
     StatusName,
     Text,
     build_system_name_rules,
+    build_unchanged_expression,
 )
 from faultlab_operator.resources.containers import Image, Resources
 from faultlab_operator.resources.duration import get_cel_pattern
@@ -44,7 +46,7 @@ def require_duration_between(field: str, minimum: str, maximum: str) -> Rule:
 
 
 class GroupSpec(Model):
-    """A group is immutable: to change it, delete it and apply another."""
+    """Only a group's images and resources can be changed, so that pods that cannot start can be repaired."""
 
     image: Image | None = Field(
         default=None, description="The members' image; defaults to the operator's setting."
@@ -52,14 +54,21 @@ class GroupSpec(Model):
     resources: Resources = Field(default_factory=Resources)
     logical_clocks: LogicalClocks = None
 
-    rules: ClassVar[tuple[Rule, ...]] = (
-        Rule(
-            "self == oldSelf",
-            "the members cannot be changed, because past decisions depend on them: delete this resource "
-            "and apply it again",
-            transition=True,
-        ),
-    )
+    editable: ClassVar[tuple[str, ...]] = ("image", "resources")
+    """The fields that can be changed. If one is nested, the subclass needs a rule for its siblings."""
+
+    @classmethod
+    def __pydantic_init_subclass__(cls, **kwargs: Any) -> None:
+        """Adds the rule that only the `editable` fields can be changed."""
+        super().__pydantic_init_subclass__(**kwargs)
+        exempt = {path.partition(".")[0] for path in cls.editable}
+        names = [field.alias or name for name, field in cls.model_fields.items()]
+        unchanged = build_unchanged_expression(name for name in names if name not in exempt)
+        message = (
+            f"only {join_names(cls.editable)} can be changed, because stored data depends on the rest: "
+            "delete this resource and apply it again"
+        )
+        cls.rules = (Rule(unchanged, message, transition=True), *cls.rules)
 
 
 class Member(Model):

@@ -119,9 +119,13 @@ spec:
                 type: boolean
             type: object
             x-kubernetes-validations:
-            - message: 'the members cannot be changed, because past decisions depend on them: delete this
-                resource and apply it again'
-              rule: self == oldSelf
+            - message: 'only image and resources can be changed, because stored data depends on the rest:
+                delete this resource and apply it again'
+              rule: '(has(self.logicalClocks) ? has(oldSelf.logicalClocks) && self.logicalClocks == oldSelf.logicalClocks
+                : !has(oldSelf.logicalClocks)) && (has(self.members) ? has(oldSelf.members) && self.members
+                == oldSelf.members : !has(oldSelf.members)) && (has(self.quorum) ? has(oldSelf.quorum)
+                && self.quorum == oldSelf.quorum : !has(oldSelf.quorum)) && (has(self.waitForLie) ? has(oldSelf.waitForLie)
+                && self.waitForLie == oldSelf.waitForLie : !has(oldSelf.waitForLie))'
             - message: 'quorum must be more than half of the members and at most all: write such a number,
                 or leave it out'
               rule: '!has(self.quorum) || (self.quorum * 2 > self.members && self.quorum <= self.members)'

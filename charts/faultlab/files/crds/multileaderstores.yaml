@@ -126,9 +126,13 @@ spec:
                 type: string
             type: object
             x-kubernetes-validations:
-            - message: 'the members cannot be changed, because past decisions depend on them: delete this
-                resource and apply it again'
-              rule: self == oldSelf
+            - message: 'only image and resources can be changed, because stored data depends on the rest:
+                delete this resource and apply it again'
+              rule: '(has(self.logicalClocks) ? has(oldSelf.logicalClocks) && self.logicalClocks == oldSelf.logicalClocks
+                : !has(oldSelf.logicalClocks)) && (has(self.sites) ? has(oldSelf.sites) && self.sites
+                == oldSelf.sites : !has(oldSelf.sites)) && (has(self.conflicts) ? has(oldSelf.conflicts)
+                && self.conflicts == oldSelf.conflicts : !has(oldSelf.conflicts)) && (has(self.delivery)
+                ? has(oldSelf.delivery) && self.delivery == oldSelf.delivery : !has(oldSelf.delivery))'
             default:
               resources:
                 requests:

@@ -35,7 +35,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Only `readModel.projection` can be changed afterwards.
+            description: Only the images, the resources and `readModel.projection` can be changed afterwards.
             properties:
               image:
                 maxLength: 512
@@ -320,32 +320,28 @@ spec:
                     memory: 1Gi
             type: object
             x-kubernetes-validations:
-            - message: 'only readModel.projection can be changed, because stored orders depend on the
-                rest: delete this resource and apply it again'
-              rule: '(has(self.image) ? has(oldSelf.image) && self.image == oldSelf.image : !has(oldSelf.image))
-                && (has(self.resources) ? has(oldSelf.resources) && self.resources == oldSelf.resources
-                : !has(oldSelf.resources)) && (has(self.logicalClocks) ? has(oldSelf.logicalClocks) &&
-                self.logicalClocks == oldSelf.logicalClocks : !has(oldSelf.logicalClocks)) && (has(self.transactions)
-                ? has(oldSelf.transactions) && self.transactions == oldSelf.transactions : !has(oldSelf.transactions))
-                && (has(self.orders) ? has(oldSelf.orders) && self.orders == oldSelf.orders : !has(oldSelf.orders))
-                && (has(self.workers) ? has(oldSelf.workers) && self.workers == oldSelf.workers : !has(oldSelf.workers))
-                && (has(self.stepTimeout) ? has(oldSelf.stepTimeout) && self.stepTimeout == oldSelf.stepTimeout
-                : !has(oldSelf.stepTimeout)) && (has(self.breakRule) ? has(oldSelf.breakRule) && self.breakRule
-                == oldSelf.breakRule : !has(oldSelf.breakRule)) && (has(self.databaseImage) ? has(oldSelf.databaseImage)
-                && self.databaseImage == oldSelf.databaseImage : !has(oldSelf.databaseImage)) && (has(self.brokerImage)
-                ? has(oldSelf.brokerImage) && self.brokerImage == oldSelf.brokerImage : !has(oldSelf.brokerImage))
-                && (has(self.serverResources) ? has(oldSelf.serverResources) && self.serverResources ==
-                oldSelf.serverResources : !has(oldSelf.serverResources)) && (has(self.coordination) ?
-                has(oldSelf.coordination) && self.coordination == oldSelf.coordination : !has(oldSelf.coordination))
+            - message: 'only image, resources, databaseImage, brokerImage, serverResources and readModel.projection
+                can be changed, because stored data depends on the rest: delete this resource and apply
+                it again'
+              rule: '(has(self.logicalClocks) ? has(oldSelf.logicalClocks) && self.logicalClocks == oldSelf.logicalClocks
+                : !has(oldSelf.logicalClocks)) && (has(self.transactions) ? has(oldSelf.transactions)
+                && self.transactions == oldSelf.transactions : !has(oldSelf.transactions)) && (has(self.coordination)
+                ? has(oldSelf.coordination) && self.coordination == oldSelf.coordination : !has(oldSelf.coordination))
                 && (has(self.publishing) ? has(oldSelf.publishing) && self.publishing == oldSelf.publishing
                 : !has(oldSelf.publishing)) && (has(self.confirms) ? has(oldSelf.confirms) && self.confirms
                 == oldSelf.confirms : !has(oldSelf.confirms)) && (has(self.messages) ? has(oldSelf.messages)
                 && self.messages == oldSelf.messages : !has(oldSelf.messages)) && (has(self.retention)
                 ? has(oldSelf.retention) && self.retention == oldSelf.retention : !has(oldSelf.retention))
                 && (has(self.consumers) ? has(oldSelf.consumers) && self.consumers == oldSelf.consumers
-                : !has(oldSelf.consumers)) && (has(self.readModel) ? has(oldSelf.readModel) && self.readModel.projectors
-                == oldSelf.readModel.projectors && self.readModel.waitForPosition == oldSelf.readModel.waitForPosition
-                : !has(oldSelf.readModel))'
+                : !has(oldSelf.consumers)) && (has(self.orders) ? has(oldSelf.orders) && self.orders ==
+                oldSelf.orders : !has(oldSelf.orders)) && (has(self.workers) ? has(oldSelf.workers) &&
+                self.workers == oldSelf.workers : !has(oldSelf.workers)) && (has(self.stepTimeout) ? has(oldSelf.stepTimeout)
+                && self.stepTimeout == oldSelf.stepTimeout : !has(oldSelf.stepTimeout)) && (has(self.breakRule)
+                ? has(oldSelf.breakRule) && self.breakRule == oldSelf.breakRule : !has(oldSelf.breakRule))'
+            - message: 'only the projection of readModel can be changed: delete this resource and apply
+                it again'
+              rule: 'has(self.readModel) ? has(oldSelf.readModel) && self.readModel.projectors == oldSelf.readModel.projectors
+                && self.readModel.waitForPosition == oldSelf.readModel.waitForPosition : !has(oldSelf.readModel)'
             - message: 'coordination belongs to sagas: leave it out, or write transactions: saga'
               rule: (self.transactions == 'saga') || !has(self.coordination)
             - message: 'publishing belongs to sagas: leave it out, or write transactions: saga'

@@ -133,9 +133,14 @@ spec:
                 type: object
             type: object
             x-kubernetes-validations:
-            - message: 'the members cannot be changed, because past decisions depend on them: delete this
-                resource and apply it again'
-              rule: self == oldSelf
+            - message: 'only image and resources can be changed, because stored data depends on the rest:
+                delete this resource and apply it again'
+              rule: '(has(self.logicalClocks) ? has(oldSelf.logicalClocks) && self.logicalClocks == oldSelf.logicalClocks
+                : !has(oldSelf.logicalClocks)) && (has(self.proposers) ? has(oldSelf.proposers) && self.proposers
+                == oldSelf.proposers : !has(oldSelf.proposers)) && (has(self.acceptors) ? has(oldSelf.acceptors)
+                && self.acceptors == oldSelf.acceptors : !has(oldSelf.acceptors)) && (has(self.learners)
+                ? has(oldSelf.learners) && self.learners == oldSelf.learners : !has(oldSelf.learners))
+                && (has(self.testing) ? has(oldSelf.testing) && self.testing == oldSelf.testing : !has(oldSelf.testing))'
             - message: 'acceptors must be odd: write 1, 3, 5, 7 or 9 (an even number adds one but tolerates
                 no further failure)'
               rule: self.acceptors % 2 == 1

@@ -178,9 +178,23 @@ spec:
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
             type: object
             x-kubernetes-validations:
-            - message: 'the members cannot be changed, because past decisions depend on them: delete this
-                resource and apply it again'
-              rule: self == oldSelf
+            - message: 'only image and resources can be changed, because stored data depends on the rest:
+                delete this resource and apply it again'
+              rule: '(has(self.logicalClocks) ? has(oldSelf.logicalClocks) && self.logicalClocks == oldSelf.logicalClocks
+                : !has(oldSelf.logicalClocks)) && (has(self.members) ? has(oldSelf.members) && self.members
+                == oldSelf.members : !has(oldSelf.members)) && (has(self.copies) ? has(oldSelf.copies)
+                && self.copies == oldSelf.copies : !has(oldSelf.copies)) && (has(self.writeQuorum) ? has(oldSelf.writeQuorum)
+                && self.writeQuorum == oldSelf.writeQuorum : !has(oldSelf.writeQuorum)) && (has(self.readQuorum)
+                ? has(oldSelf.readQuorum) && self.readQuorum == oldSelf.readQuorum : !has(oldSelf.readQuorum))
+                && (has(self.versions) ? has(oldSelf.versions) && self.versions == oldSelf.versions :
+                !has(oldSelf.versions)) && (has(self.readRepair) ? has(oldSelf.readRepair) && self.readRepair
+                == oldSelf.readRepair : !has(oldSelf.readRepair)) && (has(self.sloppy) ? has(oldSelf.sloppy)
+                && self.sloppy == oldSelf.sloppy : !has(oldSelf.sloppy)) && (has(self.hints) ? has(oldSelf.hints)
+                && self.hints == oldSelf.hints : !has(oldSelf.hints)) && (has(self.antiEntropy) ? has(oldSelf.antiEntropy)
+                && self.antiEntropy == oldSelf.antiEntropy : !has(oldSelf.antiEntropy)) && (has(self.tombstones)
+                ? has(oldSelf.tombstones) && self.tombstones == oldSelf.tombstones : !has(oldSelf.tombstones))
+                && (has(self.requestTimeout) ? has(oldSelf.requestTimeout) && self.requestTimeout == oldSelf.requestTimeout
+                : !has(oldSelf.requestTimeout))'
             - message: 'a member holds one copy: write fewer copies or more members'
               rule: self.copies <= self.members
             - message: 'a quorum cannot exceed the copies: write a writeQuorum and a readQuorum of at

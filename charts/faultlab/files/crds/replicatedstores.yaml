@@ -277,9 +277,22 @@ spec:
                     memory: 1Gi
             type: object
             x-kubernetes-validations:
-            - message: 'the members cannot be changed, because past decisions depend on them: delete this
-                resource and apply it again'
-              rule: self == oldSelf
+            - message: 'only image, resources, serverImage and serverResources can be changed, because
+                stored data depends on the rest: delete this resource and apply it again'
+              rule: '(has(self.logicalClocks) ? has(oldSelf.logicalClocks) && self.logicalClocks == oldSelf.logicalClocks
+                : !has(oldSelf.logicalClocks)) && (has(self.replicas) ? has(oldSelf.replicas) && self.replicas
+                == oldSelf.replicas : !has(oldSelf.replicas)) && (has(self.replication) ? has(oldSelf.replication)
+                && self.replication == oldSelf.replication : !has(oldSelf.replication)) && (has(self.synchronousCommit)
+                ? has(oldSelf.synchronousCommit) && self.synchronousCommit == oldSelf.synchronousCommit
+                : !has(oldSelf.synchronousCommit)) && (has(self.failover) ? has(oldSelf.failover) && self.failover
+                == oldSelf.failover : !has(oldSelf.failover)) && (has(self.clients) ? has(oldSelf.clients)
+                && self.clients == oldSelf.clients : !has(oldSelf.clients)) && (has(self.walSenderTimeout)
+                ? has(oldSelf.walSenderTimeout) && self.walSenderTimeout == oldSelf.walSenderTimeout :
+                !has(oldSelf.walSenderTimeout)) && (has(self.walReceiverTimeout) ? has(oldSelf.walReceiverTimeout)
+                && self.walReceiverTimeout == oldSelf.walReceiverTimeout : !has(oldSelf.walReceiverTimeout))
+                && (has(self.walRetrieveRetryInterval) ? has(oldSelf.walRetrieveRetryInterval) && self.walRetrieveRetryInterval
+                == oldSelf.walRetrieveRetryInterval : !has(oldSelf.walRetrieveRetryInterval)) && (has(self.maxConnections)
+                ? has(oldSelf.maxConnections) && self.maxConnections == oldSelf.maxConnections : !has(oldSelf.maxConnections))'
             - message: 'a commit would wait for a replica that does not exist: write replicas: 2 or replication:
                 async'
               rule: self.replication == 'async' || self.replicas >= 2

@@ -28,7 +28,6 @@ class ByzantineGroupSpec(GroupSpec):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        *GroupSpec.rules,
         Rule(
             "!has(self.quorum) || (self.quorum * 2 > self.members && self.quorum <= self.members)",
             "quorum must be more than half of the members and at most all: write such a number, or leave "

@@ -54,7 +54,6 @@ class QuorumStoreSpec(GroupSpec):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        *GroupSpec.rules,
         Rule("self.copies <= self.members", "a member holds one copy: write fewer copies or more members"),
         Rule(
             "self.writeQuorum <= self.copies && self.readQuorum <= self.copies",

@@ -39,7 +39,6 @@ class PaxosGroupSpec(GroupSpec):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        *GroupSpec.rules,
         Rule(
             "self.acceptors % 2 == 1",
             "acceptors must be odd: write 1, 3, 5, 7 or 9 (an even number adds one but tolerates no further "

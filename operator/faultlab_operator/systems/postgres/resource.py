@@ -90,8 +90,8 @@ class ReplicatedStoreSpec(GroupSpec):
         description="PostgreSQL's requests and limits; `resources` are for the failover agent.",
     )
 
+    editable: ClassVar[tuple[str, ...]] = (*GroupSpec.editable, "serverImage", "serverResources")
     rules: ClassVar[tuple[Rule, ...]] = (
-        *GroupSpec.rules,
         Rule(
             "self.replication == 'async' || self.replicas >= 2",
             "a commit would wait for a replica that does not exist: write replicas: 2 or replication: async",

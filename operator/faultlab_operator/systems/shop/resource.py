@@ -20,10 +20,6 @@ _SAGA_FIELDS: Final = (
     "consumers",
     "readModel",
 )
-_IMMUTABLE: Final = (
-    *("image", "resources", "logicalClocks", "transactions", "orders", "workers", "stepTimeout", "breakRule"),
-    *("databaseImage", "brokerImage", "serverResources", *_SAGA_FIELDS[:-1]),
-)
 _IS_SAGA: Final = "(self.transactions == 'saga')"
 _CHOREOGRAPHY: Final = "(has(self.coordination) && self.coordination == 'choreography')"
 _QUEUE: Final = "(has(self.messages) && self.messages == 'queue')"
@@ -31,12 +27,6 @@ _LOSES_MESSAGES: Final = (
     "((has(self.publishing) && self.publishing != 'outbox') || (has(self.confirms) && !self.confirms) || "
     "(has(self.consumers) && self.consumers.acknowledge == 'first'))"
 )
-
-
-def _cel_is_unchanged(field: str) -> str:
-    """Returns a CEL expression that is true if an update leaves the optional field equal, or still unset."""
-    new, old = f"self.{field}", f"oldSelf.{field}"
-    return f"(has({new}) ? has({old}) && {new} == {old} : !has({old}))"
 
 
 def _require_for_broken_rules(rules: list[str], condition: str, setting: str) -> Rule:
@@ -108,7 +98,7 @@ class Workers(Model):
 
 
 class OrderProcessingSpec(GroupSpec):
-    """Only `readModel.projection` can be changed afterwards."""
+    """Only the images, the resources and `readModel.projection` can be changed afterwards."""
 
     transactions: Literal["none", "twoPhaseCommit", "saga"] = Field(
         default="saga",
@@ -171,14 +161,16 @@ class OrderProcessingSpec(GroupSpec):
         description="The requests and limits of each server; `resources` are the services'.",
     )
 
+    editable: ClassVar[tuple[str, ...]] = (
+        *GroupSpec.editable,
+        *("databaseImage", "brokerImage", "serverResources", "readModel.projection"),
+    )
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
-            " && ".join(map(_cel_is_unchanged, _IMMUTABLE))
-            + " && (has(self.readModel) ? has(oldSelf.readModel) && self.readModel.projectors == "
+            "has(self.readModel) ? has(oldSelf.readModel) && self.readModel.projectors == "
             "oldSelf.readModel.projectors && self.readModel.waitForPosition == "
-            "oldSelf.readModel.waitForPosition : !has(oldSelf.readModel))",
-            "only readModel.projection can be changed, because stored orders depend on the rest: delete this "
-            "resource and apply it again",
+            "oldSelf.readModel.waitForPosition : !has(oldSelf.readModel)",
+            "only the projection of readModel can be changed: delete this resource and apply it again",
             transition=True,
         ),
         *(
