@@ -87,6 +87,27 @@ def test_a_drain_takes_one_member_and_waits_before_it_takes_the_majority(
     wait_until(lambda: _ready(kind_lab, namespace) == 3, "the member is back on its volume", 60)
 
 
+@pytest.mark.soak
+@pytest.mark.shares_cluster
+def test_a_store_with_a_mistyped_image_starts_once_its_spec_is_corrected(
+    kind_lab: KindLab, namespace: str
+) -> None:
+    store = CLUSTER | {"kind": "ShardedStore"}
+    spec = {"nodes": 3, "shards": 2}
+    kind_lab.put(namespace, store | {"spec": spec | {"image": "registry.invalid/mistyped:1"}})
+
+    def explain() -> str:
+        return str((kind_lab.condition("shardedstore", "kept", "Ready", namespace) or {}).get("message"))
+
+    wait_until(lambda: "Pull" in explain(), "Ready says that the image cannot be pulled", 60)
+    # The strategy of 0.6.0, which the operator has to take over after an upgrade.
+    rolling = {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}}}
+    kind_lab.kubectl("-n", namespace, "patch", "statefulset/kept", "-p", json.dumps({"spec": rolling}))
+
+    kind_lab.put(namespace, store | {"spec": spec})
+    wait_until(lambda: kind_lab.holds("shardedstore", "kept", "Ready", namespace), "the store is Ready", 90)
+
+
 def _ready(lab: KindLab, namespace: str) -> int:
     pods = lab.objects("pods", namespace, "app.kubernetes.io/instance=kept")
     return sum(_is_ready(pod) for pod in pods)

@@ -17,9 +17,9 @@ from faultlab_cli.find.results import RESULTS_FILE
 from faultlab_cli.find.subject import Subject
 from faultlab_cli.images import build_masker, list_scenario_images, open_resolver
 from faultlab_embedded.images.errors import ImageError
-from faultlab_operator.children.common import RESTARTED_AT
 from faultlab_operator.common.masking import mask_manifest
 from faultlab_operator.common.times import parse_time
+from faultlab_operator.faults.pod.workloads import RESTARTED_AT
 from faultlab_operator.scenario.diagnostics.pod_secrets import find_secret_references
 
 if TYPE_CHECKING:

@@ -13,8 +13,6 @@ CONFIG_HASH: Final = "faultlab.dev/config-hash"
 """The pod annotation that holds a hash of the configuration and template with which the pod was created."""
 IMAGE_ID: Final = "faultlab.dev/image-id"
 """The pod annotation that holds the id of the build of the lab's image with which the pod was created."""
-RESTARTED_AT: Final = "kubectl.kubernetes.io/restartedAt"
-"""The annotation that `kubectl rollout restart` sets on a workload's pod template."""
 
 Object = dict[str, Any]
 

@@ -19,6 +19,7 @@ from faultlab_operator.children.reconciler import (
     Prerequisites,
     block_on_refusal,
 )
+from faultlab_operator.children.roller import roll_out
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.common.readiness import find_data_loss_exit, is_pod_ready
 from faultlab_operator.core import Key
@@ -52,7 +53,7 @@ class GroupReconciler(BaseReconciler[Group]):
         )
 
     async def _converge(self, key: Key, group: Group) -> float:
-        """Applies the plan's objects, follows the members and writes the status.
+        """Applies and rolls out the plan's objects, follows the members and writes the status.
 
         Returns the requeue delay.
         """
@@ -65,6 +66,8 @@ class GroupReconciler(BaseReconciler[Group]):
         views = self._services.members.get_views(key)
         status = self._build_status(key, group, views)
         await self._on_status(key, group, views, status)
+        if self._can_restart_members(status.members):
+            await roll_out(self._services, key, group.metadata.uid, children, status.leader)
         return await self._write_status(key, group, status)
 
     async def _report_blocked(self, key: Key, group: Group, blocked: Blocked) -> float:
@@ -76,6 +79,10 @@ class GroupReconciler(BaseReconciler[Group]):
         self, key: Key, group: Group, views: Mapping[str, MemberView], status: GroupStatus
     ) -> None:
         """Lets a subclass react to what the members report, before `status` replaces the group's."""
+
+    def _can_restart_members(self, _members: list[Member], /) -> bool:
+        """Lets a subclass hold back a rollout while a restart would lose data."""
+        return True
 
     def _follow(self, key: Key, group: Group, plan: Plan) -> None:
         """Makes the hub follow the members that run a program of the lab. A server has no admin port."""

@@ -104,17 +104,15 @@ def build_stateful_set(
     pod: Object,
     config_hash: str | None = None,
     data_claim: Object | None = None,
-    update_strategy: str | None = None,
 ) -> Object:
     """Returns a StatefulSet whose pods have the spec `pod`, and the labels in `metadata`.
 
     A different `config_hash` changes the pod template, so that the pods are replaced. `data_claim` is the
-    template of each pod's volume. The default `update_strategy` is Kubernetes' rolling update.
+    template of each pod's volume.
     """
     # The pods start in parallel, because members need each other to become ready.
     spec: Object = {"serviceName": service_name, "replicas": replicas, "podManagementPolicy": "Parallel"}
-    if update_strategy is not None:
-        spec["updateStrategy"] = {"type": update_strategy}
+    spec["updateStrategy"] = {"type": "OnDelete"}  # The operator replaces the pods: see `rollout.py`.
     if data_claim is not None:
         # A later system of this name must not start from this one's data. Scaling the StatefulSet by hand
         # must not lose data, so the operator itself deletes removed members' volumes.

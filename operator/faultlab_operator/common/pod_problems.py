@@ -246,7 +246,7 @@ def find_newly_unready(
     handed_over = bool(standbys & find_ready_pods(pods))
     unready = []
     for pod in _filter_remaining(pods):
-        lost_at = _find_readiness_loss_time(pod)
+        lost_at = find_readiness_loss_time(pod)
         if lost_at is None or lost_at < onset - _ROUNDING:
             continue
         exit_codes = {crash.container: crash.exit_code for crash in find_crashes([pod])}
@@ -272,7 +272,7 @@ def find_newly_unready(
     return tuple(unready)
 
 
-def _find_readiness_loss_time(pod: Pod) -> datetime | None:
+def find_readiness_loss_time(pod: Pod) -> datetime | None:
     """Returns when the pod stopped being Ready, or None if it is Ready or never was.
 
     A pod that never was Ready has a condition that is as old as its start.

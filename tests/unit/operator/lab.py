@@ -17,6 +17,7 @@ from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.kubeconfig import KubeContext
 from faultlab_operator.api.generate import load_crds
+from faultlab_operator.children.common import compute_digest
 from faultlab_operator.core import Cache, Key, Settings, SystemClock, WorkQueue
 from faultlab_operator.kinds import CUSTOM_RESOURCES, RESOURCES
 from faultlab_operator.kube.client import KubeClient
@@ -47,6 +48,14 @@ WELL: dict[str, Any] = {
     ],
 }
 """What a pod's status says of a container that runs and is ready."""
+NO_SUCH_IMAGE = "registry.invalid/mistyped:1"
+CANNOT_PULL: dict[str, Any] = {
+    "conditions": [{"type": "Ready", "status": "False"}],
+    "containerStatuses": [
+        WELL["containerStatuses"][0] | {"ready": False, "state": {"waiting": {"reason": "ErrImagePull"}}}
+    ],
+}
+"""The status of a pod with that image."""
 
 
 class NoNode:
@@ -145,7 +154,8 @@ class Lab:
                 "metadata": {
                     "name": name,
                     "namespace": NAMESPACE,
-                    "labels": template["metadata"]["labels"],
+                    "labels": template["metadata"]["labels"]
+                    | {"controller-revision-hash": compute_digest(template)},
                     "annotations": template["metadata"].get("annotations", {}),
                     "ownerReferences": [
                         {
@@ -160,7 +170,9 @@ class Lab:
                 "spec": {"containers": [{"name": "member", "image": "none"}]},
             },
         )
-        status = {"phase": "Running", "podIP": address, **WELL}
+        images = {container["image"] for container in template["spec"]["containers"]}
+        state = CANNOT_PULL if NO_SUCH_IMAGE in images else WELL
+        status = {"phase": "Running", "podIP": address, **state}
         self.set_pod_status(made["metadata"]["name"], status)
 
     def make_claim(self, pod: str, labels: dict[str, str]) -> None:
@@ -261,5 +273,6 @@ def _observe(lab: Lab, stateful_set: dict[str, Any]) -> None:
     generation = stateful_set["metadata"]["generation"]
     if (stateful_set.get("status") or {}).get("observedGeneration") != generation:
         status = {"observedGeneration": generation, "replicas": stateful_set["spec"]["replicas"]}
+        status["updateRevision"] = compute_digest(stateful_set["spec"]["template"])
         name = stateful_set["metadata"]["name"]
         lab.registry.patch("statefulsets.apps", NAMESPACE, name, {"status": status}, subresource="status")

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from faultlab.contract.labels import SYSTEM_KIND
 from faultlab_kube.objects import get_annotations, get_labels, get_phase, get_status
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.core.cache import Object
@@ -158,7 +159,7 @@ def _check_restartable(pod: str, workload: Workload, manifest: Object) -> None:
     strategy = spec.get("updateStrategy") or {}
     if spec.get("paused"):
         problem = "is paused"
-    elif strategy.get("type") == "OnDelete":
+    elif strategy.get("type") == "OnDelete" and not _is_rolled_out_by_operator(manifest):
         problem = "has the update strategy OnDelete"
     elif (strategy.get("rollingUpdate") or {}).get("partition"):
         problem = "updates only a partition of its pods"
@@ -171,6 +172,12 @@ def _check_restartable(pod: str, workload: Workload, manifest: Object) -> None:
             "delete or evict"
         ),
     )
+
+
+def _is_rolled_out_by_operator(manifest: Object) -> bool:
+    """Returns whether the workload is the child of one of the lab's systems."""
+    owner = find_controller(manifest)
+    return owner is not None and owner["kind"] == get_labels(manifest).get(SYSTEM_KIND)
 
 
 def _check_retries(workload: Workload, manifest: Object, removed: int) -> None:

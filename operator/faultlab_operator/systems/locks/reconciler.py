@@ -12,6 +12,7 @@ from faultlab_operator.children.reconciler import (
     Prerequisites,
     block_on_refusal,
 )
+from faultlab_operator.children.roller import roll_out
 from faultlab_operator.children.standing_pod import delete_if_obsolete, has_ended, keep_pod
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.common.readiness import is_pod_ready
@@ -62,7 +63,7 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         super()._forget(key)
 
     async def _converge(self, key: Key, comparison: LockComparison) -> float:
-        """Follows the existing pods, applies the children and writes the status.
+        """Follows the existing pods, applies and rolls out the children, and writes the status.
 
         Returns the requeue delay.
         """
@@ -76,6 +77,7 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
             children = await self._prepare_servers(key, comparison)
             children += [config_map for config_map, _ in clients]
             await self._children.apply(key, comparison.metadata.uid, children)
+            await roll_out(self._services, key, comparison.metadata.uid, children)
             await self._run_clients(comparison, clients, pods)
         return await self._write_status(key, comparison, pods)
 

@@ -52,11 +52,15 @@ class ReplicatedStoreReconciler(GroupReconciler):
         """Returns the Ready condition, which is also false while several members consider themselves the
         leader.
         """
-        leaders = [member.name for member in members if member.leader == member.name]
+        leaders = _list_leaders(members)
         if len(leaders) > 1:
             advice = "delete the pod of the one whose writes are to be dropped"
             return False, "SeveralLeaders", f"{join_names(leaders)} each take writes; {advice}"
         return super()._compute_ready_condition(members)
+
+    def _can_restart_members(self, members: list[Member]) -> bool:
+        """Returns False while several members lead: the one that restarted would lose its writes."""
+        return len(_list_leaders(members)) <= 1
 
     async def _on_status(
         self, key: Key, group: Group, views: Mapping[str, MemberView], status: GroupStatus
@@ -119,3 +123,8 @@ class ReplicatedStoreReconciler(GroupReconciler):
                 response.raise_for_status()
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             log.warning("%s: cannot confirm the fencing to %s: %s", key, winner, error)
+
+
+def _list_leaders(members: list[Member]) -> list[str]:
+    """Returns the names of the members that consider themselves the leader."""
+    return [member.name for member in members if member.leader == member.name]

@@ -1,18 +1,13 @@
 """Builds a RaftCluster's ConfigMap, headless Service, StatefulSet and PodDisruptionBudget."""
 
 import math
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Final, Literal
+from typing import Final, Literal
 
 import msgspec
 
 from faultlab.contract.member import PeerAddress, RaftConfig
-from faultlab_kube.objects import get_annotations
 from faultlab_operator.children.common import (
-    CONFIG_HASH,
-    IMAGE_ID,
-    RESTARTED_AT,
     Object,
     build_child_labels,
     build_child_metadata,
@@ -166,7 +161,6 @@ def build_raft_children(
             pod=pod,
             config_hash=compute_template_hash(cluster, pod),
             data_claim=build_data_claim(selector, storage.size, storage.storage_class_name),
-            update_strategy="OnDelete",  # The operator does the rollout.
         ),
         build_disruption_budget(metadata, selector, membership.max_unavailable),
     ]
@@ -175,17 +169,6 @@ def build_raft_children(
 def compute_template_hash(cluster: RaftCluster, pod_spec: Object) -> str:
     """Hashes everything whose change restarts a member, which excludes the membership."""
     return compute_digest(build_raft_config(cluster, Membership((), "new", 0, 0)), pod_spec)
-
-
-def get_revision(pod: Mapping[str, Any]) -> str:
-    """Returns the revision of a pod or pod template: a member restarts if its revision is not the template's.
-
-    The revision changes with the spec, with a rebuilt image, and with `kubectl rollout restart`.
-    """
-    annotations = get_annotations(pod)
-    return " ".join(
-        annotations[name] for name in (CONFIG_HASH, IMAGE_ID, RESTARTED_AT) if name in annotations
-    )
 
 
 def _build_pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Object:

@@ -14,6 +14,7 @@ from faultlab_operator.children.reconciler import (
     Prerequisites,
     block_on_refusal,
 )
+from faultlab_operator.children.rollout import get_update_revision
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Blocked
@@ -25,7 +26,6 @@ from faultlab_operator.systems.raft.children import (
     build_raft_children,
     build_raft_labels,
     build_raft_selector,
-    get_revision,
     list_member_names,
 )
 from faultlab_operator.systems.raft.elections import ElectionEventPublisher
@@ -114,7 +114,9 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
         if stateful_set is None:  # It was deleted during this pass.
             return NOT_READY_REQUEUE_S
-        revision = get_revision(stateful_set["spec"]["template"])
+        revision = get_update_revision(stateful_set) or ""
+        if not revision and self._list_pods(cluster):  # It is not known yet which of them are outdated.
+            return NOT_READY_REQUEUE_S
         names = list_member_names(key.name, outcome.membership.pods)
         # The roller polls the members before it deletes a pod, and must then see the current pods.
         await self._roller.restart_next(key, cluster, names, revision, lambda: self._list_pods(cluster))

@@ -5,21 +5,15 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from faultlab.contract.run import MemberView
-from faultlab_kube.objects import get_status
 from faultlab_operator.children.peer_key import PeerKeys
-from faultlab_operator.children.status_types import StatusEvent
+from faultlab_operator.children.roller import restart_member
+from faultlab_operator.children.rollout import pick_next_to_restart
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
 from faultlab_operator.systems.raft.admin_commands import compute_command_timeout_s, transfer_leadership
-from faultlab_operator.systems.raft.children import get_revision
 from faultlab_operator.systems.raft.resource import RaftCluster
-from faultlab_operator.systems.raft.rollout import (
-    RolloutMember,
-    observe_members,
-    pick_next_to_restart,
-    pick_successor,
-)
+from faultlab_operator.systems.raft.rollout import RolloutMember, observe_members, pick_successor
 from faultlab_operator.systems.raft.summary import ClusterSummary, summarize
 
 log = logging.getLogger(__name__)
@@ -46,31 +40,25 @@ class RolloutController:
         """Deletes the pod of one outdated member, if a fresh poll shows that this is safe, and posts an
         Event. A leader is first asked to hand over. Raises KubeError.
         """
-        if not self._is_template_observed(key, revision):
-            return
+        now = self._services.clock.now()
 
         def observe(views: Mapping[str, MemberView]) -> tuple[ClusterSummary, tuple[RolloutMember, ...]]:
             return summarize(views), observe_members(names, pods(), revision, views)
 
         summary, members = observe(self._services.members.get_views(key))
-        if pick_next_to_restart(members, summary.leader) is None:
+        if pick_next_to_restart(members, summary.leader, now) is None:
             return
         # Polled statuses may be seconds old, and this decision needs current ones.
         summary, members = observe(await self._services.members.refresh(key))
-        member = pick_next_to_restart(members, summary.leader)
+        member = pick_next_to_restart(members, summary.leader, now)
         if member is None or self._restarted.get(key) == member.uid:
             return
         handed_over = ""
         if member.name == summary.leader:
             handed_over = await self._transfer_leadership(key, cluster, member, members)
         # Delete it at once: a member of higher priority would soon get the leadership back.
-        if await self._services.kube.delete("Pod", key.namespace, member.name, uid=member.uid):
-            self._restarted[key] = member.uid
-            log.info("%s: %s is restarted with the new template", key, member.name)
-            text = f"{member.name} is restarted with the new template{handed_over}"
-            await self._services.post_event(
-                key, StatusEvent("Normal", "MemberRestarted", text), uid=cluster.metadata.uid
-            )
+        await restart_member(self._services, key, cluster.metadata.uid, member, handed_over)
+        self._restarted[key] = member.uid
 
     async def _transfer_leadership(
         self, key: Key, cluster: RaftCluster, leader: RolloutMember, members: Sequence[RolloutMember]
@@ -91,14 +79,3 @@ class RolloutController:
             log.info("%s: %s did not hand over: %s", key, leader.name, error)
             return f", though it did not hand over: {error}"
         return f", after {new_leader or to.name} has taken over"
-
-    def _is_template_observed(self, key: Key, revision: str) -> bool:
-        """Returns whether the StatefulSet's controller has seen the template.
-
-        Until then it may create old pods.
-        """
-        stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
-        if stateful_set is None or get_revision(stateful_set["spec"]["template"]) != revision:
-            return False
-        observed_generation = get_status(stateful_set).get("observedGeneration", 0)
-        return bool(observed_generation >= stateful_set["metadata"].get("generation", 0))

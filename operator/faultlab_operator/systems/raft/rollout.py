@@ -1,24 +1,17 @@
-"""Decides which member to restart next when the desired template is not the running one. Pure.
+"""What a rollout knows of a RaftCluster's members, beyond their pods. Pure.
 
-Members restart one at a time, and only while all others exist, are Ready and have caught up. Followers go
-first and the leader last, after it has handed over, so that a rollout costs one election at most. The
-exception is a member that is itself broken: if a template never starts (an image that does not exist), a
-corrected one must be able to replace it.
-
-Invariants: a rollout takes down at most one member at a time, and never restarts a pod that already has the
-template.
+A member is healthy only once it has caught up. The leader hands over before it restarts, so that a rollout
+costs one election at most.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, Final, Literal
+from dataclasses import asdict, dataclass
+from typing import Any, Final
 
 from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_kube.objects import get_status
-from faultlab_operator.children.ownership import is_terminating
-from faultlab_operator.common.readiness import is_pod_ready
-from faultlab_operator.systems.raft.children import get_revision
+from faultlab_operator.children.rollout import MemberPod, observe_pod
 from faultlab_operator.systems.raft.summary import summarize
 
 MAX_LAG_ENTRIES: Final = 1000
@@ -27,27 +20,18 @@ The heaviest load writes as many in some tenths of a second, and replication clo
 
 
 @dataclass(frozen=True, slots=True)
-class RolloutMember:
+class RolloutMember(MemberPod):
     """One desired member: its pod and its latest status."""
 
-    name: str
-    pod: Literal["missing", "going", "there"]
-    uid: str = ""
-    """The pod's uid; empty without a pod."""
-    created_at: str = ""
-    """When the pod was created, in RFC 3339; empty without a pod."""
-    template: str = ""
-    """The revision of the template from which the pod was created."""
-    stale: bool = False
-    """Whether the pod runs an outdated template."""
-    running: bool = False
-    """Whether its container is running, ready or not."""
-    ready: bool = False
-    """The pod's Ready condition."""
     pod_error: str = ""
     """Why its container is waiting or the pod cannot be scheduled, as the pod's status says."""
     problem: str = ""
     """Why the member is not taking part in the cluster as it should; empty if it is."""
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether the member is Ready, follows the leader and has caught up."""
+        return not self.problem
 
 
 def observe_members(
@@ -60,37 +44,6 @@ def observe_members(
     return tuple(
         _observe_member(name, by_name.get(name), revision, views.get(name), leader_view) for name in names
     )
-
-
-def pick_next_to_restart(members: Sequence[RolloutMember], leader: str | None) -> RolloutMember | None:
-    """Returns the stale member to restart now: the last follower, or the leader once no follower is stale.
-
-    Returns None while a restart is not safe, or no member is stale.
-    """
-    stale = [member for member in members if member.stale and member.pod == "there"]
-    if not stale:
-        return None
-    if any(member.problem for member in members):
-        return _pick_despite_problems(members, stale, leader)
-    followers = [member for member in stale if member.name != leader]
-    return (followers or stale)[-1]
-
-
-def _pick_despite_problems(
-    members: Sequence[RolloutMember], stale: Sequence[RolloutMember], leader: str | None
-) -> RolloutMember | None:
-    """Returns a stale member that serves nobody, so that restarting it costs nothing; or None."""
-    if not any(member.ready for member in members):
-        return stale[-1]
-    if not_running := [member for member in stale if not member.running]:
-        return not_running[-1]
-    broken, *also_broken = (member for member in members if member.problem)
-    if also_broken or broken not in stale or broken.ready or broken.name == leader:
-        return None
-    # If the template works for another member, it is not the cause.
-    if any(member.template == broken.template for member in members if member != broken):
-        return None
-    return broken
 
 
 def pick_successor(
@@ -135,27 +88,13 @@ def _observe_member(
     """Returns a member's state for the rollout: whether its pod exists, is outdated and is ready, and its
     problem.
     """
-    if pod is None:
-        return RolloutMember(name, "missing", problem="its pod does not exist yet")
-    metadata = pod["metadata"]
-    template = get_revision(pod)
-    terminating = is_terminating(pod)
-    ready = is_pod_ready(pod)
-    pod_error = describe_pod_error(pod)
-    return RolloutMember(
-        name,
-        "going" if terminating else "there",
-        uid=str(metadata.get("uid") or ""),
-        created_at=str(metadata.get("creationTimestamp") or ""),
-        template=template,
-        stale=template != revision,
-        running=_is_running(pod),
-        ready=ready and not terminating,
-        pod_error=pod_error,
-        problem="its pod is terminating"
-        if terminating
-        else pod_error or _describe_member_problem(name, view, leader_view, ready),
-    )
+    state = observe_pod(name, pod, revision)
+    pod_error = "" if pod is None else describe_pod_error(pod)
+    if state.pod == "there":
+        problem = pod_error or _describe_member_problem(name, view, leader_view, state.ready)
+    else:
+        problem = "its pod does not exist yet" if pod is None else "its pod is terminating"
+    return RolloutMember(**asdict(state), pod_error=pod_error, problem=problem)
 
 
 def _describe_member_problem(
@@ -182,9 +121,3 @@ def _describe_member_problem(
         if progress.learner:
             return "it has no vote yet"
     return "" if pod_ready else "its pod is not Ready"
-
-
-def _is_running(pod: Mapping[str, Any]) -> bool:
-    """Returns whether the pod reports containers, and all of them are running."""
-    containers = get_status(pod).get("containerStatuses") or ()
-    return bool(containers) and all("running" in (container.get("state") or {}) for container in containers)

@@ -6,7 +6,6 @@ from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus
 from faultlab_operator.children.status_types import ConditionValue, StatusEvent
-from faultlab_operator.common.times import parse_time
 from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition, find_condition
 from faultlab_operator.systems.raft.children import build_raft_selector
@@ -25,9 +24,6 @@ from faultlab_operator.systems.raft.membership.plan import INITIALIZED
 from faultlab_operator.systems.raft.resource import MemberStatus, RaftCluster, RaftClusterStatus
 from faultlab_operator.systems.raft.rollout import RolloutMember, find_awaited_member
 from faultlab_operator.systems.raft.summary import ClusterSummary
-
-STUCK_AFTER_S: Final = 60.0
-"""A rollout counts as stuck when a pod has run this long without becoming Ready, even with no known cause."""
 
 CREATING: Final = "Creating"
 ROLLING: Final = "RollingOut"
@@ -204,9 +200,7 @@ def _is_stuck(member: RolloutMember, now: datetime) -> bool:
     """
     if member.pod_error:
         return True
-    if member.pod != "there" or member.stale or member.ready or not member.created_at:
-        return False
-    return (now - parse_time(member.created_at)).total_seconds() > STUCK_AFTER_S
+    return member.pod == "there" and not (member.stale or member.ready or member.is_starting(now))
 
 
 def _count_pods(members: Sequence[RolloutMember]) -> int:
@@ -216,4 +210,4 @@ def _count_pods(members: Sequence[RolloutMember]) -> int:
 
 def _count_updated(members: Sequence[RolloutMember]) -> int:
     """Returns how many members have a running pod with the current template."""
-    return sum(member.pod == "there" and member.running and not member.stale for member in members)
+    return sum(member.running and not member.stale for member in members)

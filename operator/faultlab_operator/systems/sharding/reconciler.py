@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from faultlab.contract.run import find_leader
 from faultlab.contract.sharding import ShardsStatus
 from faultlab_operator.children.apply import follow_pods, get_replicas
 from faultlab_operator.children.ownership import list_own_pods
@@ -10,6 +11,7 @@ from faultlab_operator.children.reconciler import (
     Prerequisites,
     block_on_refusal,
 )
+from faultlab_operator.children.roller import roll_out
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.core import Key
 from faultlab_operator.errors import Blocked
@@ -56,7 +58,7 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
 
     async def _converge(self, key: Key, store: ShardedStore) -> float:
         """Sends the settings to the directory, applies the children, follows the nodes and writes the status.
-        Also posts the queued Events. Returns the seconds until the next pass.
+        Also restarts an outdated node and posts the queued Events. Returns the seconds until the next pass.
         """
         pods_now = get_replicas(self._services, key)
         await self._record_directory(key, store, pods_now)
@@ -68,6 +70,8 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         with block_on_refusal():
             await self._children.apply(key, store.metadata.uid, children)
         self._follow(key, store, pods)
+        leader = find_leader(self._services.members.get_views(key))
+        await roll_out(self._services, key, store.metadata.uid, children, leader)
         await self._events.post(key, store.metadata.uid)
         return await self._write_status(key, store, settled, pods)
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from faultlab.contract.labels import SCENARIO
+from faultlab.contract.labels import SCENARIO, SYSTEM_KIND
 from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME, UnreadyWorkload
 from faultlab_chaos.contract import traffic
 from faultlab_operator.core import Key
@@ -213,6 +213,16 @@ async def test_a_workload_that_was_restarted_since_the_choice_is_not_restarted_a
     lab.workload("Deployment", "web", template=template)
     assert "injectedAt" in await lab.step(key)
     assert template_of(lab) == template
+
+
+async def test_a_system_of_the_lab_can_be_restarted_since_the_operator_replaces_its_pods(
+    lab: WorkloadLab,
+) -> None:
+    lab.workload("StatefulSet", "db", owner("ShardedStore", "db"), updateStrategy={"type": "OnDelete"})
+    stateful_set = await lab.kube.get("StatefulSet", NAMESPACE, "db")
+    labels = {SYSTEM_KIND: "ShardedStore"}
+    lab.kube.put(stateful_set | {"metadata": stateful_set["metadata"] | {"labels": labels}})
+    assert lab.status(await lab.begin("restart", "db-0"))["does"] == "restarts StatefulSet db"
 
 
 @pytest.mark.parametrize("began", [True, False])

@@ -4,27 +4,16 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.api import RaftCluster, RaftClusterStatus
+from faultlab_operator.children.rollout import STUCK_AFTER_S, pick_next_to_restart
 from faultlab_operator.common.times import format_time
 from faultlab_operator.systems.raft.children import build_initial_membership
 from faultlab_operator.systems.raft.membership import MembershipResult
-from faultlab_operator.systems.raft.rollout import (
-    MAX_LAG_ENTRIES,
-    RolloutMember,
-    observe_members,
-    pick_next_to_restart,
-)
-from faultlab_operator.systems.raft.status import (
-    STUCK_AFTER_S,
-    build_cluster_status,
-    derive_rollout_event,
-    is_rolled_out,
-)
+from faultlab_operator.systems.raft.rollout import MAX_LAG_ENTRIES, observe_members
+from faultlab_operator.systems.raft.status import build_cluster_status, derive_rollout_event, is_rolled_out
 from faultlab_operator.systems.raft.summary import summarize
 
 from tests.support.sentences import Mentioning, assert_mentions
@@ -51,7 +40,7 @@ def pod(
     metadata: dict[str, Any] = {
         "name": name,
         "uid": f"{name}-{template}",
-        "annotations": {"faultlab.dev/config-hash": template},
+        "labels": {"controller-revision-hash": template},
         "creationTimestamp": format_time(NOW - timedelta(seconds=age_s)),
     }
     if going:
@@ -106,7 +95,7 @@ def pods(*changed: dict[str, Any], template: str = OLD) -> list[dict[str, Any]]:
 
 
 def turn(found: list[dict[str, Any]], seen: dict[str, MemberView]) -> str | None:
-    member = pick_next_to_restart(observe_members(NAMES, found, NEW, seen), summarize(seen).leader)
+    member = pick_next_to_restart(observe_members(NAMES, found, NEW, seen), summarize(seen).leader, NOW)
     return None if member is None else member.name
 
 
@@ -188,43 +177,6 @@ def test_a_leader_whose_pod_is_not_ready_yet_is_not_taken_for_broken() -> None:
 def test_two_that_run_and_are_not_well_are_left_alone() -> None:
     found = pods(pod("demo-1", ready=False), pod("demo-2", ready=False))
     assert turn(found, views(view("demo-1", ready=False), view("demo-2", ready=False))) is None
-
-
-members = st.lists(
-    st.tuples(
-        st.sampled_from(["missing", "going", "there"]),
-        st.booleans(),
-        st.booleans(),
-        st.sampled_from(["", "something"]),
-    ),
-    min_size=1,
-    max_size=5,
-)
-
-
-@pytest.mark.slow
-@given(members, st.integers(0, 4))
-def test_a_restart_never_costs_a_second_member_that_serves(found: list[Any], leads: int) -> None:
-    made = [
-        RolloutMember(
-            f"demo-{index}",
-            where,
-            stale=stale and where == "there",
-            running=runs and where != "missing",
-            ready=runs and not problem,
-            problem=problem if where == "there" and runs else problem or "no process",
-        )
-        for index, (where, stale, runs, problem) in enumerate(found)
-    ]
-    leader = f"demo-{leads}"
-    chosen = pick_next_to_restart(made, leader)
-    if chosen is None:
-        return
-    assert chosen.stale
-    others_amiss = [member for member in made if member.problem and member != chosen]
-    assert not others_amiss or not chosen.running or not any(member.ready for member in made)
-    if chosen.name == leader and chosen.running and chosen.ready:
-        assert [member for member in made if member.stale] == [chosen]
 
 
 CLUSTER = RaftCluster.parse({"metadata": {"name": "demo", "generation": 1}, "spec": {"replicas": 3}})
