@@ -235,6 +235,14 @@ class Faults:
 
         return undo
 
+    def hang_disk(self, _action: Action, name: str) -> Undo | None:
+        """Makes a process's disk jobs wait until the returned function is called; None if it is down."""
+        process = self._simulation.machines[name].process
+        if process is None:
+            return None
+        process.disk.hang()
+        return process.disk.resume
+
     def fill_disk(self, _action: Action, name: str) -> Undo | None:
         """Makes a machine's disk writes fail with ENOSPC, until the returned function is called."""
         files = self._simulation.machines[name].files
@@ -267,6 +275,7 @@ class Faults:
         "drift": drift,
         "jump": jump,
         "slowDisk": slow_disk,
+        "hungDisk": hang_disk,
         "full": fill_disk,
         "eio": fail_next_write,
         "fsync": fail_next_sync,

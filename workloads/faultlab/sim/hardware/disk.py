@@ -41,6 +41,9 @@ class SimDiskQueue:
         self._on_broken = on_broken
         self._jobs: deque[tuple[Job, Job]] = deque()
         self._ended = False
+        self._hangs = False
+        self._is_overdue = False
+        """Whether the oldest job would have finished if the disk did not hang."""
         self.interrupt: Callable[[], None] | None = None
         """Called once in the middle of the next job."""
 
@@ -48,6 +51,17 @@ class SimDiskQueue:
         """Queues a disk job and calls back when it completes."""
         self._jobs.append((job, done))
         if len(self._jobs) == 1:
+            self._start()
+
+    def hang(self) -> None:
+        """Lets no job finish until `resume`. The process keeps running, and gets no error."""
+        self._hangs = True
+
+    def resume(self) -> None:
+        """Ends a hang."""
+        self._hangs = False
+        if self._is_overdue:
+            self._is_overdue = False
             self._start()
 
     def end(self, power: bool) -> None:
@@ -81,6 +95,9 @@ class SimDiskQueue:
         work.
         """
         if self._ended:
+            return
+        if self._hangs:
+            self._is_overdue = True
             return
         job, done = self._jobs.popleft()
         try:

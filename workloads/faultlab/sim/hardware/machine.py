@@ -133,11 +133,13 @@ class Machine(Generic[NodeT]):
             process.enter(action, *args)
 
     def repair(self) -> None:
-        """Ends a slow, full or failing disk and the clock's drift, and resumes a paused process."""
+        """Ends a slow, hung, full or failing disk and the clock's drift, and resumes a paused process."""
         self.clock.drift(1.0)
         self.slowed = 1.0
         self.files.full = False
         self.files.write_fails = self.files.sync_fails = 0
+        if self.process is not None:
+            self.process.disk.resume()
         if self.paused:
             self.resume()
 

@@ -31,8 +31,12 @@ LastingFaultKind = Literal[
     "partly cut",
     "lossy",
     "clogged",
+    "hung disk",
+    "one link",
 ]
 KINDS: tuple[LastingFaultKind, ...] = get_args(LastingFaultKind)
+INTERMITTENT_KINDS: tuple[LastingFaultKind, ...] = ("restarts", "stutters", "lossy", "clogged")
+"""The faults that come and go, so that their machine may win and lose the leadership again and again."""
 
 _OUTSIDE = "outside the core"
 
@@ -44,11 +48,16 @@ class LastingFaults:
         self._sim = sim
         self._rng = rng
 
-    def begin(self, name: str) -> None:
-        """Starts a random lasting fault, of a kind that is tolerable there, on the machine or its links."""
-        kind = self._rng.choice([kind for kind in KINDS if self.is_tolerable(kind, name)])
+    def begin(self, name: str) -> LastingFaultKind:
+        """Starts a random lasting fault that is tolerable on the machine, and returns its kind."""
+        kinds = [kind for kind in KINDS if self.is_tolerable(kind, name)]
+        if name in self._sim.options.priorities:
+            # Leaders try to hand over to this member, so favour the faults that its heartbeats do not show.
+            kinds += [kind for kind in kinds if kind in ("hung disk", "one link")] * 5
+        kind = self._rng.choice(kinds)
         self._sim.recorder.record("trouble", name, text=kind)
         _INJECTORS[kind](self, name)
+        return kind
 
     def is_tolerable(self, kind: LastingFaultKind, name: str) -> bool:
         """Returns whether Raft, with the run's options, guarantees progress despite this fault on the
@@ -56,7 +65,7 @@ class LastingFaults:
         """
         options = self._sim.options
         process = self._sim.machines[name].process
-        if kind not in ("deaf", "partly cut") or options.check_quorum:
+        if kind not in ("deaf", "partly cut", "one link") or options.check_quorum:
             return True
         # Without check-quorum, a leader, or a candidate whose votes have arrived, would lead forever.
         may_lead = process is not None and process.node.core.role in ("leader", "candidate")
@@ -116,6 +125,22 @@ class LastingFaults:
             self._sim.network.cut({name: [other] if chance() < 0.5 else []})
             self._sim.network.cut({other: [name] if chance() < 0.5 else []})
 
+    def keep_one_link(self, name: str) -> None:
+        """Cuts all of the machine's links but one, which leads to the leader if another machine leads."""
+        others = self._list_others(name)
+        leader = self._sim.find_leader()
+        if leader is not None and leader.machine.name != name:
+            others.remove(leader.machine.name)
+        else:
+            others.remove(self._rng.choice(others))
+        self._sim.network.cut({name: others, **{other: [name] for other in others}})
+
+    def hang_disk(self, name: str) -> None:
+        """Makes the disk hang for good, while the process keeps sending and answering heartbeats."""
+        process = self._sim.machines[name].process
+        if process is not None:
+            process.disk.hang()
+
     def lose_messages(self, name: str) -> None:
         """Loses some messages in both directions, but too few to degrade a leader."""
         share = self._rng.choice((0.1, 0.3))
@@ -161,4 +186,6 @@ _INJECTORS: dict[LastingFaultKind, Callable[[LastingFaults, str], None]] = {
     "partly cut": LastingFaults.cut_some_links,
     "lossy": LastingFaults.lose_messages,
     "clogged": LastingFaults.clog_repeatedly,
+    "hung disk": LastingFaults.hang_disk,
+    "one link": LastingFaults.keep_one_link,
 }

@@ -25,6 +25,7 @@ FaultKind = Literal[
     "drift",
     "jump",
     "slowDisk",
+    "hungDisk",
     "full",
     "eio",
     "fsync",
@@ -154,6 +155,8 @@ _MEAN_FAULT_COUNTS: dict[FaultKind, float] = {
 
 _TRANSACTION_RUN_SHARE = 0.15
 """The share of runs that use transactions."""
+_HUNG_DISK_RUN_SHARE = 0.25
+"""The share of runs in which disks hang."""
 
 
 def draw_options(rng: Random, transactions: Random) -> Options:
@@ -239,4 +242,7 @@ def _draw_clients(rng: Random, election_ns: int, slowest_ns: int) -> ClientOptio
 def _draw_faults(rng: Random) -> dict[FaultKind, float]:
     """Draws the run's intensity and a random subset of the fault kinds, so that kinds also occur alone."""
     intensity = rng.choice((0.3, 1.0, 1.0, 2.0))
-    return {kind: mean * intensity for kind, mean in _MEAN_FAULT_COUNTS.items() if rng.random() < 0.6}
+    faults = {kind: mean * intensity for kind, mean in _MEAN_FAULT_COUNTS.items() if rng.random() < 0.6}
+    if rng.random() < _HUNG_DISK_RUN_SHARE:
+        faults["hungDisk"] = 3 * intensity
+    return faults

@@ -159,6 +159,11 @@ def _draw_slow_fields(rng: Random, _options: Options) -> dict[str, object]:
     return {"amount": rng.choice((3.0, 10.0, 30.0))}
 
 
+def _draw_hang_fields(rng: Random, options: Options) -> dict[str, object]:
+    """Draws how long a disk hangs: it may recover before, while or after a leader gives way."""
+    return {"lasts_ns": int(options.election_ns * rng.uniform(1, 10))}
+
+
 def _draw_drift_fields(rng: Random, options: Options) -> dict[str, object]:
     """Draws a clock rate that differs from 1 by at most `options.drift`."""
     return {"amount": 1 + rng.uniform(-options.drift, options.drift), "lasts_ns": 0}
@@ -214,6 +219,7 @@ _FIELDS_BY_KIND = {
     "loss": _draw_loss_fields,
     "slow": _draw_slow_fields,
     "slowDisk": _draw_slow_fields,
+    "hungDisk": _draw_hang_fields,
     "drift": _draw_drift_fields,
     "jump": _draw_jump_fields,
     "damage": _draw_damage_fields,
