@@ -149,15 +149,13 @@ class Election:
         self.restart_timer()
         self._votes = {state.id: True}
         state.events.append(CoreEvent(type="ElectionStarted", term=term, detail=kind))
-        # A real campaign must sync the new term and this member's own vote before it asks for votes.
-        outbox = state.messages if pre_vote else state.after_persist
         log = state.log
         transfer = kind == "transfer"
-        for peer in dict.fromkeys((*state.configuration.voters, *state.configuration.outgoing)):
-            if peer != state.id:
-                outbox.append(
-                    VoteRequest(state.id, peer, term, log.last_index, log.last_term, pre_vote, transfer)
-                )
+        for peer in state.list_other_voters():
+            # In a real campaign, this waits until the new term and this member's own vote are synced.
+            state.send_term(
+                VoteRequest(state.id, peer, term, log.last_index, log.last_term, pre_vote, transfer)
+            )
         won = state.quorum.outcome(self._votes) == "won"
         if won and not pre_vote:
             # A sole voter waits for its own disk: if a crash lost its vote, it could lead the same term again
@@ -191,7 +189,8 @@ class Election:
         lease promise is in force, except in a leadership transfer.
         """
         state = self._state
-        if state.id in state.configuration.learners and not self._may_vote(request, voted_for=None):
+        is_learner = state.id in state.configuration.learners
+        if is_learner and not request.poll and not self._may_vote(request, voted_for=None):
             self._is_blocking_election = True
         if not (state.config.votes_unconfigured or state.configuration.voters):
             # This member is waiting to be added, or was added and has lost its state.
@@ -199,6 +198,8 @@ class Election:
         elif state.promise.is_in_force and not request.transfer:
             # This term may have come from a member that never had contact with the lease holder.
             self.refuse(request)
+        elif request.poll:
+            self._handle_poll(request)
         elif request.pre_vote:
             self._handle_pre_vote(request)
         else:
@@ -206,9 +207,11 @@ class Election:
 
     def refuse(self, request: VoteRequest) -> None:
         """Refuses a vote. The response carries this member's term, so that an outdated candidate
-        catches up."""
+        catches up. A poll gets no response, because that term would depose the leader that asked for it.
+        """
         state = self._state
-        state.messages.append(VoteResponse(state.id, request.sender, state.term, False, request.pre_vote))
+        if not request.poll:
+            state.send_term(VoteResponse(state.id, request.sender, state.term, False, request.pre_vote))
 
     def can_campaign(self) -> bool:
         """Returns whether this member is a voter, or was one until a change that is still uncommitted.
@@ -284,6 +287,15 @@ class Election:
         if self._state.config.break_rule == "electStale":
             return may_vote(request, voted_for, 0, 0)
         return may_vote(request, voted_for, log.last_term, log.last_index)
+
+    def _handle_poll(self, request: VoteRequest) -> None:
+        """Grants a poll's pre-vote for a later term, after a sync such as a real vote would need."""
+        state = self._state
+        if request.term > state.term:
+            state.must_sync = True
+            state.after_persist.append(
+                VoteResponse(state.id, request.sender, request.term, True, True, request.poll)
+            )
 
     def _handle_pre_vote(self, request: VoteRequest) -> None:
         """Grants a pre-vote for a later term to an up-to-date candidate, or refuses. Records no vote."""

@@ -14,6 +14,7 @@ instead. It then continues like a member without that assertion, so that the dam
 
 from faultlab.systems.raft.core.log import extract_configurations
 from faultlab.systems.raft.core.messages import Append, AppendResponse, Entry, Heartbeat, HeartbeatResponse
+from faultlab.systems.raft.core.poll import Poll
 from faultlab.systems.raft.core.state import State
 from faultlab.systems.raft.errors import BadState, MalformedMessage
 
@@ -51,11 +52,11 @@ def handle_append(state: State, append: Append) -> None:
     )
 
 
-def handle_heartbeat(state: State, heartbeat: Heartbeat) -> None:
+def handle_heartbeat(state: State, heartbeat: Heartbeat, poll: Poll) -> None:
     """Updates the commit index, and confirms that no later term was known when the round arrived.
 
     The response carries this member's lease promise, and waits for the next sync if the promise is not yet on
-    disk.
+    disk. It also carries the result of a poll that the leader asks for.
     """
     log = state.log
     if heartbeat.commit > log.commit:
@@ -70,6 +71,7 @@ def handle_heartbeat(state: State, heartbeat: Heartbeat) -> None:
             heartbeat.round,
             promise.length_ns,
             state.config.log_version,
+            heartbeat.poll and poll.advance(),
         )
     )
 

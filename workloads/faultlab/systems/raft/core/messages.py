@@ -1,6 +1,7 @@
 """Raft's messages, their wire format, and the durable entries and hard state.
 
 Each message is a MessagePack array `[tag, sender, to, term, ...]`; members exchange lists of messages.
+A new field goes at the end and has a default, so that older members can ignore and omit it.
 `Entry`, `HardState` and `SnapshotMeta` are what a member stores in order to survive a crash.
 """
 
@@ -73,6 +74,8 @@ class VoteRequest(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=1)
     last_term: Number
     pre_vote: bool
     transfer: bool = False
+    poll: Number = 0
+    """If not 0, this pre-vote belongs to the sender's poll of that number (poll.py)."""
 
 
 class VoteResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=2):
@@ -83,6 +86,8 @@ class VoteResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=2
     term: Number
     granted: bool
     pre_vote: bool
+    poll: Number = 0
+    """The request's `poll`."""
 
 
 class Append(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=3):
@@ -131,6 +136,8 @@ class Heartbeat(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=5):
     round: Number
     log_version: Number = 1
     """The latest log format version that the sender supports."""
+    poll: bool = False
+    """Whether the receiver should find out if it would win an election (poll.py)."""
 
 
 class HeartbeatResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=6):
@@ -144,6 +151,8 @@ class HeartbeatResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, 
     """The sender grants no vote for this long after the heartbeat, by its own clock (promise.py)."""
     log_version: Number = 1
     """The latest log format version that the sender supports."""
+    won_poll: bool = False
+    """Whether the heartbeat asked for a poll, and the sender has won one within an election timeout."""
 
 
 class TimeoutNow(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=7):

@@ -29,6 +29,7 @@ class Progress:
         "_round_began",
         "_round_end",
         "caught_up",
+        "is_polled",
         "last_contact",
         "log_version",
         "match",
@@ -40,6 +41,7 @@ class Progress:
         "round",
         "snapshot_sender",
         "stall_checked",
+        "won_poll",
     )
 
     def __init__(self, node: NodeId, next_index: int, now: int = 0) -> None:
@@ -65,6 +67,10 @@ class Progress:
         """The follower's log format version; None until it has announced one."""
         self.caught_up = False
         """Whether a learner's latest catch-up round took less than an election timeout (thesis, 4.2.1)."""
+        self.is_polled = False
+        """Whether heartbeats ask the follower for a poll (poll.py)."""
+        self.won_poll = False
+        """Whether the follower's latest heartbeat response reported a won poll."""
         self._round_began = now
         self._round_end = next_index - 1
         self._in_flight: deque[int] = deque()

@@ -30,7 +30,7 @@ The path of a message
 The path of a tick
 ------------------
 1. A leader steps down if no majority has responded for an election timeout. Otherwise it sends heartbeats
-   every `heartbeat_ticks` (replication.py).
+   every `heartbeat_ticks` (replication.py), and looks for a successor if it should make way (succession.py).
 2. Any other member advances its election timer, and campaigns when the timer expires (election.py).
 
 Deliberate bugs
@@ -62,6 +62,7 @@ from faultlab.systems.raft.core.messages import (
     VoteRequest,
     VoteResponse,
 )
+from faultlab.systems.raft.core.poll import Poll
 from faultlab.systems.raft.core.ready import Ready
 from faultlab.systems.raft.core.replication import FollowerMessage
 from faultlab.systems.raft.core.roles import Roles
@@ -103,7 +104,7 @@ class Raft:
     Entry 1 is the no-op that every new leader appends.
     """
 
-    __slots__ = ("_last_hard_state", "_log", "_roles", "_snapshot_receiver", "_state")
+    __slots__ = ("_last_hard_state", "_log", "_poll", "_roles", "_snapshot_receiver", "_state")
 
     def __init__(
         self,
@@ -136,6 +137,7 @@ class Raft:
             initial_state = HardState(snapshot.term, None, hard_state.commit, hard_state.promise_ns)
         self._state = State(config, initial_state, self._log, clock_ns)
         self._roles = Roles(self._state, rng)
+        self._poll = Poll(self._state)
         self._snapshot_receiver = SnapshotReceiver(self._state)
         self._last_hard_state = HardState(
             hard_state.term, hard_state.vote, self._log.commit, hard_state.promise_ns
@@ -348,7 +350,10 @@ class Raft:
         # A forgotten term, vote or lease promise could allow two leaders. The commit index needs no sync,
         # because a restarted member learns it again from the leader.
         must_sync_hard_state = (
-            previous.term != state.term or previous.vote != state.vote or previous.promise_ns != promise_ns
+            previous.term != state.term
+            or previous.vote != state.vote
+            or previous.promise_ns != promise_ns
+            or state.must_sync
         )
         if must_sync_hard_state or previous.commit != log.commit:
             hard_state = self._last_hard_state = HardState(state.term, state.vote, log.commit, promise_ns)
@@ -524,7 +529,7 @@ class Raft:
         elif type(message) is Heartbeat:
             if self._roles.accept_leader(message.sender):
                 self._state.leader_log_version = message.log_version
-                handle_heartbeat(self._state, message)
+                handle_heartbeat(self._state, message, self._poll)
         elif isinstance(message, FollowerMessage):
             if self._roles.leadership is not None:
                 self._roles.leadership.handle_message(message)
@@ -539,6 +544,8 @@ class Raft:
                     self._snapshot_receiver.handle_chunk(message)
             case VoteRequest():
                 self._roles.election.handle_vote_request(message)
+            case VoteResponse() if message.poll:
+                self._poll.record_vote(message)
             case VoteResponse():
                 self._roles.count_vote(message)
             case ReadIndexResponse():

@@ -112,7 +112,7 @@ class Ready(msgspec.Struct, kw_only=True, gc=False):
     """
 
     hard_state: HardState | None = None
-    """The new hard state; None if it has not changed since the previous Ready."""
+    """The hard state to write; None if that of an earlier Ready need not be written again."""
     entries: list[Entry]
     """The entries to append. If the first one's index exists already, they replace the log from there on."""
     must_sync: bool = False

@@ -31,6 +31,7 @@ from faultlab.systems.raft.core.progress import Progress
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.core.reads import ReadRounds
 from faultlab.systems.raft.core.state import State
+from faultlab.systems.raft.core.succession import Succession
 from faultlab.systems.raft.core.transfer import Transfer
 from faultlab.systems.raft.errors import Busy, MalformedMessage
 
@@ -63,6 +64,7 @@ class Leadership:
         "_quorum_until",
         "_reads",
         "_state",
+        "_succession",
         "_transfer",
         "peers",
         "removed",
@@ -79,6 +81,7 @@ class Leadership:
         self._reads: ReadRounds[reads.Requester] = ReadRounds(state.config.max_waiting_reads)
         self._lease = Lease(state)
         self._transfer = Transfer(state)
+        self._succession = Succession(state)
         self._now = 0
         self._quorum_until = 0
         """The tick until which the responses counted so far satisfy check-quorum."""
@@ -108,7 +111,7 @@ class Leadership:
 
     def tick(self) -> bool:
         """Advances one tick: sends heartbeats when due, gives up an overdue transfer, and starts a transfer
-        to a preferred leader. Returns False if check-quorum is on and no majority responded for
+        to a better leader. Returns False if check-quorum is on and no majority responded for
         election_ticks: the leader must step down.
         """
         config = self._state.config
@@ -126,11 +129,12 @@ class Leadership:
             self._heartbeat_elapsed = 0
             for peer in self.peers.values():
                 peer.stall_checked = False
+            if self._transfer.to is None:
+                successor = self._succession.choose_successor(self.peers, self._now)
+                if successor is not None:
+                    self.start_transfer(successor)
             self._send_heartbeats(self.peers.values())
             self._check_read_quorum()
-            preferred = self._transfer.find_preferred_leader(self.peers, self._now)
-            if preferred is not None:
-                self.start_transfer(preferred)
         return True
 
     def propose(self, payloads: list[bytes]) -> int:
@@ -265,6 +269,7 @@ class Leadership:
         peer.log_version = response.log_version
         if response.round > peer.round:
             peer.round = response.round
+            peer.won_poll = response.won_poll
             self._lease.record_promise(peer.node, response.round, response.promise_ns)
             self._check_read_quorum()
         if peer.node in self._state.configuration.learners:
@@ -466,6 +471,7 @@ class Leadership:
                     min(peer.match, commit),
                     self._heartbeat_round,
                     state.config.log_version,
+                    peer.is_polled,
                 )
             )
 

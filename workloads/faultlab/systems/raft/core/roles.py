@@ -46,6 +46,7 @@ class Roles:
 
     def tick(self) -> None:
         """Advances one tick, which may make a leader step down or another member campaign."""
+        self._state.now += 1
         self._state.promise.expire_stored_promise()
         if self.leadership is not None:
             if not self.leadership.tick():
@@ -87,7 +88,7 @@ class Roles:
         if isinstance(message, VoteRequest):
             self.election.refuse(message)
         elif isinstance(message, Append | Heartbeat | InstallSnapshot):
-            state.messages.append(HeartbeatResponse(state.id, message.sender, state.term, 0))
+            state.send_term(HeartbeatResponse(state.id, message.sender, state.term, 0))
 
     def accept_leader(self, sender: NodeId) -> bool:
         """Records contact with the leader of this term, and returns whether to handle its message.

@@ -22,6 +22,7 @@ class State:
         "clock_ns",
         "config",
         "configuration",
+        "cooldowns",
         "events",
         "id",
         "leader",
@@ -29,6 +30,8 @@ class State:
         "log",
         "lost_reads",
         "messages",
+        "must_sync",
+        "now",
         "promise",
         "quorum",
         "read_states",
@@ -56,6 +59,15 @@ class State:
         self.configuration: Configuration = log.history.latest
         """The latest configuration in the log, committed or not (thesis, 4.1)."""
         self.quorum = Quorum(self.configuration, config.break_rule)
+        self.now = 0
+        """Ticks since this member started."""
+        self.cooldowns: dict[str, int] = {}
+        """By member name, the tick before which this member does not choose it as its successor again.
+
+        It is kept across terms, because even a transfer that fails may end the term.
+        """
+        self.must_sync = False
+        """Whether the next Ready syncs the hard state even if it is unchanged, to test the disk."""
         self.messages: list[Message] = []
         """This field and the next seven collect the contents of the next Ready."""
         self.after_persist: list[Message] = []
@@ -69,6 +81,7 @@ class State:
 
     def clear_outbox(self) -> None:
         """Starts an empty outbox, after the previous one was handed to the host in a Ready."""
+        self.must_sync = False
         self.messages = []
         self.after_persist = []
         self.chunks = []
@@ -77,6 +90,20 @@ class State:
         self.read_states = []
         self.lost_reads = []
         self.events = []
+
+    def send_term(self, message: Message) -> None:
+        """Queues a message that may raise its receiver's term, or lead to a campaign.
+
+        After its own campaign, a member waits for its disk first. If that hangs, the member would otherwise
+        depose leaders with terms in which it never asks for a vote.
+        """
+        outbox = self.after_persist if self.vote == self.id else self.messages
+        outbox.append(message)
+
+    def list_other_voters(self) -> list[NodeId]:
+        """Returns the voters of both halves of the configuration, without this member."""
+        voters = dict.fromkeys((*self.configuration.voters, *self.configuration.outgoing))
+        return [voter for voter in voters if voter != self.id]
 
     def set_role(self, role: RaftRole) -> None:
         """Sets the role, and emits an event if it changed."""

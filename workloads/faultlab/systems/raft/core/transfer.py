@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 
-from faultlab.systems.raft.core.configuration import name_of
 from faultlab.systems.raft.core.messages import NodeId, TimeoutNow
 from faultlab.systems.raft.core.progress import Progress
 from faultlab.systems.raft.core.ready import CoreEvent
@@ -12,7 +11,7 @@ from faultlab.systems.raft.errors import Busy, UnsuitableTarget
 TRANSFER_COOLDOWN_TIMEOUTS = 10
 """The minimum interval between automatic transfers, in election timeouts.
 
-Leaders transfer automatically to a voter of higher priority, and for a membership change.
+Leaders transfer automatically to a better successor (succession.py), and for a membership change.
 """
 
 
@@ -23,7 +22,7 @@ class Transfer:
     an election timeout, because the target may be down. It does no harm if the target still campaigns later.
     """
 
-    __slots__ = ("_cooldown_until", "_deadline", "_sent_timeout_now", "_state", "to")
+    __slots__ = ("_deadline", "_sent_timeout_now", "_state", "to")
 
     def __init__(self, state: State) -> None:
         self._state = state
@@ -31,7 +30,6 @@ class Transfer:
         """The intended successor."""
         self._sent_timeout_now = False
         self._deadline = 0
-        self._cooldown_until = state.config.election_ticks
 
     def begin(self, to: NodeId, now: int) -> None:
         """Starts a transfer to `to` at the leader's tick `now`.
@@ -79,30 +77,6 @@ class Transfer:
         self._sent_timeout_now = True
         state.messages.append(TimeoutNow(state.id, self.to, state.term))
         return True
-
-    def find_preferred_leader(self, peers: Mapping[NodeId, Progress], now: int) -> NodeId | None:
-        """Returns the up-to-date voter with the highest priority above this leader's, and starts the
-        cool-down.
-
-        Returns None if there is no such voter, during a transfer, and during the cool-down.
-        """
-        state = self._state
-        priorities = state.config.priorities
-        if not priorities or self.to is not None or now < self._cooldown_until:
-            return None
-        best_priority = priorities.get(name_of(state.id), 0)
-        target = None
-        for node in state.configuration.voters:
-            peer = peers.get(node)
-            if peer is None or peer.match < state.log.commit or not peer.is_active(now, state.config):
-                continue
-            priority = priorities.get(name_of(node), 0)
-            if priority > best_priority:
-                best_priority = priority
-                target = node
-        if target is not None:
-            self._cooldown_until = now + TRANSFER_COOLDOWN_TIMEOUTS * state.config.election_ticks
-        return target
 
     def _emit(self, detail: str) -> None:
         """Emits a LeadershipTransfer event that names the transfer's target as the leader."""

@@ -170,7 +170,7 @@ class Recovery:
         return (
             f"liveness: {done} of {PROGRESS_OPERATIONS} operations succeeded within "
             f"{sim.options.recovery_ns / 1e9:.1f} s after the faults had ended in the core "
-            f"({', '.join(self.core)}), and entry {self._commit_goal} was committed before; the latest leader "
-            f"took office {(sim.loop.now - self._term_since_ns) / 1e9:.1f} s ago: "
+            f"({', '.join(self.core)}), and entry {self._commit_goal} was committed before; "
+            f"the latest leader took office {(sim.loop.now - self._term_since_ns) / 1e9:.1f} s ago: "
             f"{states or 'no member is running'}"
         )

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from faultlab.systems.raft.node import snapshotting
+from faultlab.systems.raft.node import raft_node, snapshotting
 from faultlab.systems.raft.node.snapshotting import SnapshotManager
 from faultlab.systems.raft.simulation.run import draw_options_and_plan, simulate
 
@@ -13,6 +13,7 @@ pytestmark = pytest.mark.slow
 @pytest.mark.parametrize("snapshot_log_bytes", [6 * 1024, 1 << 30])
 def test_no_invariant_breaks_and_every_member_catches_up(monkeypatch, snapshot_log_bytes) -> None:
     monkeypatch.setattr(snapshotting, "_IN_MEMORY_BYTES", 300)
+    monkeypatch.setattr(raft_node, "_TICKS_PER_EXPIRY", 1)  # Evict often enough to overtake a snapshot.
     on_demand, overtaken = [], []
     take, taken = SnapshotManager.take, SnapshotManager._finish_snapshot
 

@@ -6,10 +6,13 @@ import msgspec
 import pytest
 
 from faultlab.sim.trace import Trace, TraceEvent
+from faultlab.systems.raft.core.succession import Succession
 from faultlab.systems.raft.simulation.lasting_faults import KINDS, LastingFaultKind, LastingFaults
 from faultlab.systems.raft.simulation.options import Options
 from faultlab.systems.raft.simulation.recovery import Recovery
 from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, draw_options_and_plan
+
+from tests.support.sentences import assert_mentions
 
 pytestmark = pytest.mark.slow
 
@@ -74,6 +77,28 @@ def test_a_core_makes_progress_beside_any_lasting_fault_with_both_guards(
     assert outcome.ok, outcome.violation
 
 
+def test_a_leader_that_keeps_serving_without_its_disk_has_not_recovered(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(Succession, "choose_successor", lambda *_: None)
+    outcome = _end(monkeypatch, "hung disk", of_leader=True)
+
+    assert_mentions(outcome.violation, "liveness")
+
+
+def test_a_cluster_that_serves_between_endless_handovers_has_not_recovered(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def choose_anybody(_succession: Succession, peers: dict[str, object], now: int) -> str | None:
+        return min(peers) if now >= 2 * Options().election_ticks else None
+
+    monkeypatch.setattr(Succession, "choose_successor", choose_anybody)
+    monkeypatch.setattr(Recovery, "_choose_core", lambda recovery: tuple(recovery._sim.machines))
+    outcome = RaftRun(1, Options(members=3), (), None, None).run()
+
+    assert_mentions(outcome.violation, "liveness")
+
+
 def test_a_leader_that_hears_nobody_holds_up_the_core_without_check_quorum(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -111,5 +136,5 @@ def test_what_only_the_guards_can_bear_is_left_out_where_they_are_off() -> None:
         return {kind for kind in KINDS if faults.is_tolerable(kind, follower)}
 
     assert bearable() == set(KINDS)
-    assert bearable(check_quorum=False) == set(KINDS) - {"partly cut"}
-    assert bearable(check_quorum=False, pre_vote=False) == set(KINDS) - {"partly cut", "deaf"}
+    assert bearable(check_quorum=False) == set(KINDS) - {"partly cut", "one link"}
+    assert bearable(check_quorum=False, pre_vote=False) == set(KINDS) - {"partly cut", "one link", "deaf"}
