@@ -10,6 +10,7 @@ PartitioningType: TypeAlias = Literal["range", "hash", "consistentHash", "direct
 HashFunction: TypeAlias = Literal["crc16", "crc32", "blake2b"]
 MitigationKind: TypeAlias = Literal["move", "split", "subShard", "cache", "readReplicas", "scatter"]
 MitigatorMode: TypeAlias = Literal["off", "observe", "act"]
+CacheMode: TypeAlias = Literal["lease", "ttl"]
 HotSpotKind: TypeAlias = Literal["node", "range", "key", "frontier"]
 """The hot spot: a whole node, a key range, one key, or the end of the key space where new keys land."""
 
@@ -39,11 +40,13 @@ class Mitigation(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     moves_per_minute: int = 20
     """The rate limit for moves and splits."""
     stale_reads_ms: int = 500
-    """How old an answer of `cache` may be."""
+    """The longest lease of a cached key; with `cache_mode` "ttl", how old an answer may be."""
     linearizable_keys: tuple[str, ...] = ()
     """Key prefixes that `cache` never touches."""
     sub_shardable_keys: tuple[str, ...] = ()
     """Key prefixes of counters whose INCR may return a partial sum; `subShard` touches no other keys."""
+    cache_mode: CacheMode | msgspec.UnsetType = msgspec.UNSET
+    """Unset means "lease". Omitted when unset, because older nodes refuse unknown fields."""
 
 
 class NodeSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

@@ -40,12 +40,15 @@ from .groups.ledger import Founding
 from .groups.links import ADDRESSED, CONTROL, GROUPS_CHANNEL, GroupLinks, read_addressed, read_group_payloads
 from .groups.member import GroupMember, SharedResources
 from .groups.shared_log import SharedLog
+from .leases import LEASE_CHANNEL, LEASES_VERSION, LeaseKeeper, Recall, decode_recall, encode_recall
 from .mitigator.meter import Meter
 from .mitigator.mitigator import Mitigator
 from .placement.intervals import Intervals
 from .placement.partition import make_token_space
 from .placement.shard_map import DIRECTORY, GroupId, ShardMap
 from .replacement.rejoin import RejoinManager
+from .router.continuation import CallbackSlot
+from .router.hot_keys.cache import HotKeyCache
 from .router.hot_keys.dispatch import HotKeyDispatcher
 from .router.router import TIMEOUT_S, Router
 from .service import AdmissionControl
@@ -83,20 +86,6 @@ class NodeHost(NamedTuple):
     """Returns the version that a node has announced (versions.py)."""
     on_superseded: Callable[[], None] = lambda: None
     """Called when the map says that another disk has replaced this node's."""
-
-
-class _CallbackSlot:
-    """A reply slot that passes its result to a callback."""
-
-    __slots__ = ("_call",)
-
-    def __init__(self, call: Callable[[Result], None]) -> None:
-        self._call = call
-
-    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Passes the result to the callback."""
-        del member, term
-        self._call(result)
 
 
 class ShardNode:
@@ -144,6 +133,8 @@ class ShardNode:
             host.clock.monotonic_ns(),
             self.service.serve,
         )
+        self.cache = HotKeyCache(name, self.router, self.maps, host.timer, self.service, self._knows_leases)
+        self.router.evict = self.cache.evict
         self.controller = Controller(config, self.maps, self.send_internal, emitter)
         self.loads = LoadSamples()
         """The load of all nodes, kept by the directory's leader."""
@@ -188,13 +179,13 @@ class ShardNode:
         self, group: GroupId, kind: Kind, command: bytes, reply: Callable[[Result], None]
     ) -> None:
         """Sends a command of the store itself to one of its groups, and calls `reply` with the result."""
-        self.router.send_internal(group, kind, command, _CallbackSlot(reply))
+        self.router.send_internal(group, kind, command, CallbackSlot(reply))
 
     # Inputs from peers and timers; matches Node in sim/hardware/machine.py.
 
     def received(self, peer: str, channel: int, payload: bytes) -> None:
-        """Passes a frame from `peer`, by its channel, to the groups, the map cache, the load samples or the
-        router. Raises ProtocolError if the frame is malformed.
+        """Passes a frame from `peer`, by its channel, to the groups, the map cache, the load samples, the
+        leases or the router. Raises ProtocolError if the frame is malformed.
         """
         if channel == GROUPS_CHANNEL:
             for group, data in read_group_payloads(payload):
@@ -203,6 +194,8 @@ class ShardNode:
             self.maps.on_frame(peer, payload)
         elif channel == LOAD_CHANNEL:
             self._receive_load(peer, payload)
+        elif channel == LEASE_CHANNEL:
+            self._on_recall(peer, decode_recall(payload))
         else:
             self.router.on_frame(peer, channel, payload)
 
@@ -255,6 +248,8 @@ class ShardNode:
                     mover.advance(member.node.core.term)
                 else:
                     mover.stop()
+        for keeper in list(self.service.keepers.values()):
+            keeper.tick()
         if self.service.pauses:
             self._tick_pauses()
         self._poll_directory()
@@ -262,6 +257,7 @@ class ShardNode:
         if self._ticks >= _TICKS_PER_POLL:
             self._ticks = 0
             self.router.expire()
+            self.cache.expire()
             self._report_load()
             self.rejoin.advance()
             self.maps.gossip([self._host.rng.choice([*self._host.peers.links, self._name])])
@@ -275,14 +271,38 @@ class ShardNode:
         self.service.pauses = {}
         for pause in pauses.values():
             pause.release()
+        for keeper in self.service.keepers.values():
+            keeper.stop()
         for member in self.groups.values():
             member.node.stop()
 
     def enable_hot_key_rules(self) -> None:
         """Routes client requests for cached, scattered and sub-sharded keys by the rules of the map."""
         self.router.rule_handler = HotKeyDispatcher(
-            self.router, self.maps, self._host.timer, self.service
+            self.router, self.maps, self._host.timer, self.cache
         ).handle
+
+    def _knows_leases(self, group: GroupId) -> bool:
+        """Returns whether every node of the group is known to run a version that has leases."""
+        nodes = self.maps.members_of(group)
+        return bool(nodes) and check_versions(nodes, self._host.version_of, LEASES_VERSION) is None
+
+    def _send_recall(self, peer: str, recall: Recall) -> None:
+        """Sends a recall of leases, or its confirmation, to a node, which may be this node."""
+        link = self._host.peers.links.get(peer)
+        if peer == self._name:
+            self._host.timer.call_soon(self._on_recall, peer, recall)
+        elif link is not None:
+            link.send_urgent(LEASE_CHANNEL, encode_recall(recall))
+
+    def _on_recall(self, peer: str, recall: Recall) -> None:
+        """Gives up the recalled leases and confirms that, or passes a confirmation to the leases' keeper."""
+        if not recall.is_confirmed:
+            if self._rule != "ignoreRecall":
+                self.cache.evict(recall.key)
+            self._send_recall(peer, msgspec.structs.replace(recall, is_confirmed=True))
+        elif recall.group in self.service.keepers:
+            self.service.keepers[recall.group].end_leases(recall.lease_ids)
 
     def _tick_pauses(self) -> None:
         """Advances the cutover pauses, and ends those whose group is no longer in a cutover led by
@@ -388,7 +408,7 @@ class ShardNode:
         self.loads.add(self._host.timer.time(), sample)
 
     def _run_group(self, group: GroupId) -> None:
-        """Starts this node's member of a group, and for a shard also its mover."""
+        """Starts this node's member of a group, and for a shard also its mover and lease keeper."""
         if group == DIRECTORY:
             reporter = make_directory_reporter(self._emitter, self._tick_s)
             state = KeyValueStore()
@@ -406,6 +426,9 @@ class ShardNode:
         )
         member = GroupMember(group, self._shared, store, group_reporter)
         self.groups[group] = member
+        self.service.keepers[group] = LeaseKeeper(
+            member, store, self._host.timer, self._host.clock, self._send_recall, self._knows_leases
+        )
         channels = MoverChannels(
             lambda command, reply: self.send_internal(group, Kind.WRITE, command, reply),
             lambda other, command, reply: self.send_internal(other, Kind.WRITE, command, reply),
@@ -427,7 +450,7 @@ class ShardNode:
     def _check_chunk_support(self, group: GroupId) -> str | None:
         """Returns why the group cannot be sent chunked steps, or None if it can."""
         nodes = self.maps.members_of(group)
-        return check_versions(nodes, self._host.version_of) if nodes else "this node's map is out of date"
+        return check_versions(nodes, self._host.version_of, 1) if nodes else "this node's map is out of date"
 
     def _on_ownership_changed(self, group: GroupId, move: int, ranges: Intervals, owned: bool) -> None:
         """Ends a group's cutover pause when it gains ranges.
@@ -460,6 +483,8 @@ class ShardNode:
             return
         member = self.groups.pop(group, None)
         self._movers.pop(group, None)
+        if group in self.service.keepers:
+            self.service.keepers.pop(group).stop()
         if member is not None:
             member.node.stop()
         self._host.log.end(group, self.maps.version)

@@ -17,6 +17,7 @@ from faultlab.systems.raft.kv.store import KeyValueStore
 from .cutover_pause import CutoverPause
 from .directory.maps import MapCache
 from .groups.member import GroupMember
+from .leases import LeaseKeeper
 from .mitigator.meter import Meter
 from .placement.shard_map import GroupId, ShardMap
 from .router.covering import COVERED, CoveredSlot, decode_covered_read
@@ -39,6 +40,8 @@ class AdmissionControl:
         self._meter = meter
         self.pauses: dict[GroupId, CutoverPause] = {}
         """The cutover pauses of groups that this node leads and that are handing over keys, or just have."""
+        self.keepers: dict[GroupId, LeaseKeeper] = {}
+        """The keeper of each shard's leases, through which its writes pass."""
         self._cached_map: ShardMap | None = None
         self._rule_book = RuleBook(())
         self._capacity: float | None = None
@@ -53,8 +56,9 @@ class AdmissionControl:
     def serve(self, member: GroupMember, kind: Kind, command: bytes, slot: Slot, is_internal: bool) -> None:
         """Passes a request to one of this node's groups, unless it must wait or be refused.
 
-        A request waits for a cutover or for capacity, and is refused if the map is outdated or a hot-key rule
-        conflicts with it. An internal request never waits, and is refused only if it needs a newer map.
+        A request waits for a cutover, for capacity or for leases, and is refused if the map is outdated or a
+        hot-key rule conflicts with it. An internal request waits only for leases, and is refused only if it
+        needs a newer map.
         """
         if is_internal:
             if steps.requires_newer_map(command, self._maps.version):
@@ -62,18 +66,18 @@ class AdmissionControl:
                 self._maps.mark_outdated()
                 slot.resolve(OLD_MAP, None, None)
             else:
-                member.node.submit(kind, command, slot)
+                self._submit(member, kind, command, slot)
             return
         if self.pauses and (pause := self.pauses.get(member.group)) and pause.intercept(command, slot):
             return
         if self._maps.current is not self._cached_map:
             self._refresh_from_map()
         store = member.store
-        if isinstance(store, ShardStore) and store.has_outdated_map:
+        if not isinstance(store, ShardStore) or store.has_outdated_map:
             self._maps.mark_outdated()
             slot.resolve(OLD_MAP, None, None)
             return
-        if self._use_fast_path and command[0] != COVERED:
+        if self._use_fast_path and command[0] != COVERED and not store.ownership.leases:
             if self._meter.should_sample():
                 self._measure(member, kind, command)
             member.node.submit(kind, command, slot)
@@ -124,7 +128,15 @@ class AdmissionControl:
             return
         if self._meter.should_sample():
             self._measure(member, kind, command)
-        member.node.submit(kind, command, slot)
+        self._submit(member, kind, command, slot)
+
+    def _submit(self, member: GroupMember, kind: Kind, command: bytes, slot: Slot) -> None:
+        """Submits a request to its group. A shard's writes go through the keeper of its leases."""
+        keeper = self.keepers.get(member.group)
+        if keeper is None or kind is Kind.READ:
+            member.node.submit(kind, command, slot)
+        else:
+            keeper.submit(command, slot)
 
     def _refresh_from_map(self) -> None:
         """Reloads this node's capacity and the hot-key rules from the current shard map."""

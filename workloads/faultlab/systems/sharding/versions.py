@@ -5,12 +5,15 @@ Nodes of the first release announce nothing, which counts as 0.
 
 from collections.abc import Callable, Iterable
 
-NODE_VERSION = 1
-"""The format version of this node. Version 1 supports `Step.CHUNK` and `ShardMap.replacements`."""
+NODE_VERSION = 2
+"""The format version of this node.
+
+Version 1 added `Step.CHUNK` and `ShardMap.replacements`, and version 2 read leases.
+"""
 
 
-def check_versions(nodes: Iterable[str], version_of: Callable[[str], int | None]) -> str | None:
-    """Returns why the features of NODE_VERSION cannot be used with these nodes, or None if they can.
+def check_versions(nodes: Iterable[str], version_of: Callable[[str], int | None], needed: int) -> str | None:
+    """Returns why the features of version `needed` cannot be used with these nodes, or None if they can.
 
     `version_of(node)` returns None for a node that this process has never been connected to.
     """
@@ -18,6 +21,6 @@ def check_versions(nodes: Iterable[str], version_of: Callable[[str], int | None]
         version = version_of(node)
         if version is None:
             return f"{node} cannot be reached, so its version is unknown"
-        if version < NODE_VERSION:
+        if version < needed:
             return f"{node} runs an older version"
     return None

@@ -50,18 +50,6 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What a node's caption shows: its number of keys, or its share of the requests."""
 
 
-class _HotKeySimulation(ShardsSimulation):
-    """A simulation whose nodes apply the hot-key rules from their start, as real processes do."""
-
-    def start(self, name: str) -> bool:
-        """Starts a node, and enables the hot-key rules if its process is new."""
-        is_new = self.machines[name].process is None
-        started = super().start(name)
-        if is_new and (process := self.machines[name].process):
-            process.node.enable_hot_key_rules()
-        return started
-
-
 class _Options(Options, frozen=True, kw_only=True):
     @property
     def names(self) -> tuple[str, ...]:
@@ -72,7 +60,7 @@ class _Options(Options, frozen=True, kw_only=True):
 class ShardsAdapter(Adapter):
     """The adapter of the sharded store. Its simulation has one spare machine for a node that joins."""
 
-    simulation: _HotKeySimulation
+    simulation: ShardsSimulation
 
     def __init__(
         self, settings: Settings, members: int, network: NetworkOptions, seed: int, trace: Trace
@@ -93,15 +81,15 @@ class ShardsAdapter(Adapter):
             part_keys=100,
             network=network,
         )
-        self.simulation = _HotKeySimulation(RandomStreams(seed), options, None, trace)
+        self.simulation = ShardsSimulation(RandomStreams(seed), options, None, trace)
         self._nodes = self.simulation.config.settings.nodes
         self._size = members
         self._names = options.names[: self._size]
         points = settings.split_points if settings.partitioning == "range" else ()
         config = replace(self.simulation.config, partitioning=Partitioning(settings.partitioning, points, 8))
-        store_settings = replace(
-            config.settings, nodes=self._nodes[:-1], mitigator=Mitigation(settings.mitigator)
-        )
+        # The lesson shows the guide's cache, which has a time to live.
+        mitigation = Mitigation(settings.mitigator, cache_mode="ttl")
+        store_settings = replace(config.settings, nodes=self._nodes[:-1], mitigator=mitigation)
         self.simulation.config = replace(config, settings=store_settings)
         try:
             self._initial_map = make_initial_map(

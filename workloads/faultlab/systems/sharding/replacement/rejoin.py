@@ -168,7 +168,7 @@ class RejoinManager:
         absent.update(*map(self.maps.list_unreachable, current.groups_of(node)))
         problem = check_admission(current, node, absent, self.loads.get_leaders(now_s))
         if problem is None and not current.replaced:
-            problem = check_versions(current.nodes, self.version_of)
+            problem = check_versions(current.nodes, self.version_of, 1)
         if problem is not None:
             self._send(node, _Postponed(problem))
             return

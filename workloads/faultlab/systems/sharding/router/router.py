@@ -28,6 +28,7 @@ from ..store import steps
 from ..store.shard_store import ELSEWHERE, ShardStore
 from .covering import COVERED
 from .envelope import allows_follower_read, unwrap, validate_request, wrap
+from .keys import all_keys
 from .rule_book import RuleBook
 
 TIMEOUT_S = 2.0
@@ -59,6 +60,7 @@ class RoutedRequest:
         "is_multi_key",
         "key",
         "kind",
+        "may_use_cache",
         "member_index",
         "router",
         "slot",
@@ -90,6 +92,7 @@ class RoutedRequest:
 
         If any of them has moved, the caller has to reroute them.
         """
+        self.may_use_cache = True
         self.slot = slot
         self.deadline_s = deadline_s
         self.failed_attempts = 0
@@ -98,10 +101,13 @@ class RoutedRequest:
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Passes an attempt's retryable refusal back to the router, and any other result to the client."""
+        router = self.router
         if type(result) is str and result.startswith(_RETRYABLE_ERRORS):
-            self.router.on_refused(self, result)
-        else:
-            self.slot.resolve(result, member, term)
+            router.on_refused(self, result)
+            return
+        if router.has_rules and self.kind is Kind.WRITE and not self.is_internal:
+            router.on_written(self.command)
+        self.slot.resolve(result, member, term)
 
 
 class Router:
@@ -132,7 +138,9 @@ class Router:
         self._outgoing: dict[str, list[tuple[Kind, bytes, Slot]]] = {}
         self._cached_map: ShardMap | None = None
         self._rule_book = RuleBook(())
-        self._has_rules = False
+        self.has_rules = False
+        self.evict: Callable[[bytes], None] = lambda _key: None
+        """Drops this node's cached copy of a key (hot_keys/cache.py)."""
         self.rule_handler: Callable[[RoutedRequest], bool] | None = None
         """Handles a request whose key has a rule, and returns False if it has none (hot_keys/dispatch.py)."""
         self._readers: dict[GroupId, tuple[str, ...]] = {}
@@ -151,6 +159,12 @@ class Router:
     def submit(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
         """Routes a client's request for one key, or for several keys of the same shard."""
         self._send(RoutedRequest(self, kind, command, key, None, slot, self._timer.time() + TIMEOUT_S))
+
+    def submit_uncached(self, command: bytes, key: bytes, slot: Slot) -> None:
+        """Routes a client's read of one key past this node's cache."""
+        request = RoutedRequest(self, Kind.READ, command, key, None, slot, self._timer.time() + TIMEOUT_S)
+        request.may_use_cache = False
+        self._send(request)
 
     def send_internal(self, group: GroupId, kind: Kind, command: bytes, slot: Slot) -> None:
         """Sends a request of the store itself to one group's leader, and retries refusals for up to
@@ -255,6 +269,12 @@ class Router:
         link = self._links.get(node)
         return node == self._node or (link is not None and link.connected)
 
+    def on_written(self, command: bytes) -> None:
+        """Evicts the keys of a write that is about to be answered, so that its client reads what it wrote."""
+        if command[0] != COVERED:
+            for key in all_keys(command):
+                self.evict(key)
+
     def on_refused(self, request: RoutedRequest, error: str) -> None:
         """Handles an attempt that certainly had no effect: retries now or after a back-off, or replies with
         an error at the deadline. A multi-key request whose keys have moved gets ELSEWHERE at once, so that
@@ -330,7 +350,7 @@ class Router:
         """
         if self._maps.current is not self._cached_map:
             self._refresh_from_map()
-        if self._has_rules and self._try_rule_handler(request):
+        if self.has_rules and self._try_rule_handler(request):
             return
         if request.group is None:
             group = self._maps.group_of(request.key or b"")
@@ -387,7 +407,7 @@ class Router:
         """Rebuilds the rule book and the read replicas from the latest map."""
         self._cached_map = current = self._maps.current
         self._rule_book = RuleBook(() if current is None else current.rules)
-        self._has_rules = bool(self._rule_book)
+        self.has_rules = bool(self._rule_book)
         shards = () if current is None else current.shards.values()
         self._readers = {
             placement.group: placement.nodes[: placement.readers + 1]

@@ -6,7 +6,7 @@ from typing import Any, cast
 import msgspec
 
 from faultlab.contract.member import PeerAddress, RaftConfig
-from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsConfig, StoreSettings
+from faultlab.contract.sharding import Mitigation, NodeSettings, Partitioning, ShardsConfig, StoreSettings
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hardware.machine import Process
@@ -55,9 +55,11 @@ class ShardsSimulation(Simulation[ShardNode]):
         self.options = options
         self.violation: str | None = None
         self.observer = Observer(self.report_violation, self.marks, self.recorder)
+        nodes = tuple(NodeSettings(PeerAddress(name, name)) for name in options.names)
+        mitigation = Mitigation("act" if options.mitigations else "off", stale_reads_ms=options.lease_ms)
         self.config = ShardsConfig(
             cluster=CLUSTER,
-            settings=StoreSettings(tuple(NodeSettings(PeerAddress(name, name)) for name in options.names)),
+            settings=StoreSettings(nodes, mitigation),
             directory=options.names[: options.directory],
             partitioning=Partitioning(type=options.partitioning),
             shards=options.shards,

@@ -15,7 +15,7 @@ from faultlab.sim.faults import Faults, Undo, undo_nothing
 from faultlab.sim.loop import MS
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.node import ShardNode
-from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Move, ShardMap
+from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Cached, Move, ShardMap
 
 from .cluster import ShardsSimulation
 from .plan import TARGETED_FAULT_WEIGHTS
@@ -40,7 +40,7 @@ class ShardsFaults(Faults):
         sim.observer.on_step = self._on_move_step
 
     def order(self, action: Action, _name: str) -> Undo | None:
-        """Has the directory's leader apply the move, split, merge or cancellation that the action picks.
+        """Has the directory's leader apply the change of the map that the action picks.
 
         Returns an undo that does nothing, or None if there is no leader or the faults have ended.
         """
@@ -112,6 +112,15 @@ class ShardsFaults(Faults):
                 order = MoveOrder(do="split", shard=current.make_shard_finder()(at.encode()), at=at)
             case "merge":
                 order = MoveOrder(do="merge", shard=shard, into=rng.choice(shards))
+            case "cache":
+                for key in rng.sample(self._keys, 3):
+                    rule = Cached(key.encode(), current.mitigation.stale_reads_ms)
+                    current = changes.set_rule(current, rule)
+                return current
+            case "uncache":
+                return changes.drop_rule(current, Cached(rng.choice(self._keys).encode(), 0))
+            case "readReplicas":
+                return changes.set_readers(current, [shard], rng.randrange(3))
             case _:
                 order = MoveOrder(do="cancel", move=rng.choice([move.id for move in current.moves] or [0]))
         return changes.apply_order(current, order)

@@ -24,7 +24,7 @@ from faultlab.systems.sharding.directory.controller import MAP_KEY
 from faultlab.systems.sharding.directory.maps import decode_map
 from faultlab.systems.sharding.placement.intervals import NOTHING, Intervals, intersection
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, GroupId, Move, ShardMap
-from faultlab.systems.sharding.store.shard_store import CLOSED, ELSEWHERE, ShardStore
+from faultlab.systems.sharding.store.shard_store import CLOSED, ELSEWHERE, LEASED, ShardStore
 from faultlab.systems.sharding.store.steps import FIRST_STEP, Step
 
 _STATE_STRIDE = 16
@@ -51,6 +51,7 @@ class ObservedGroup:
         self.last_batch = 0
         """The number of the last batch of a move that the group accepted."""
         self.has_copies = False
+        self.first_index_of_term: dict[int, int] = {}
 
 
 class Observer:
@@ -186,6 +187,7 @@ class Observer:
         if entry.index <= observed.applied:
             return
         observed.applied = entry.index
+        observed.first_index_of_term.setdefault(entry.term, entry.index)
         if isinstance(store, ShardStore):
             if store.ownership.owned != observed.owned:
                 self._check_ownership(node, group, store.ownership.owned)
@@ -218,6 +220,10 @@ class Observer:
         elif step is Step.TAKE and result == [b"taking", 0, None]:
             observed.last_batch = 0
             observed.has_copies = False
+        elif step is Step.LEASE and result:
+            self._marks.reach("lease granted")
+        elif step is Step.RELEASE and min(args[2]) < max(observed.first_index_of_term.values()):
+            self._marks.reach("lease released by a new leader")
         elif step is Step.CHUNK:
             self._marks.reach("part sent in chunks")
         elif step in (Step.COPY, Step.FINISH):
@@ -242,6 +248,8 @@ class Observer:
         """Records the coverage marks of a client's applied write."""
         if result == CLOSED:
             self._marks.reach("write waited for a move")
+        elif result == LEASED:
+            self._marks.reach("write met a lease")
         elif isinstance(result, str) and result.startswith(ELSEWHERE):
             if result != f"{ELSEWHERE}0":
                 self._marks.reach("old route refused")

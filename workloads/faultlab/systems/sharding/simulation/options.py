@@ -21,6 +21,7 @@ _MEAN_FAULT_COUNTS = {
     "slowDisk": 0.5,
     "eio": 0.3,
     "fsync": 0.3,
+    "hungDisk": 1,
 }
 """The mean number of faults of each kind in a run of medium intensity."""
 
@@ -63,6 +64,12 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """The expected number of faults timed at a step of a move."""
     faults: dict[str, float] = {}
     """The expected number of faults of each kind per run."""
+    mitigations: float = 0
+    """The expected number of orders to cache keys, to add read replicas, or to undo that.
+
+    With any, the mitigator itself runs too, with its default actions.
+    """
+    lease_ms: int = 500
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -101,10 +108,10 @@ def draw_options(rng: Random) -> Options:
         disk_ns=rng.choice((MS // 5, 2 * MS, 8 * MS)),
         clients=ClientOptions(
             count=rng.randint(3, 6),
-            operations=rng.choice((120, 250)),
+            operations=rng.choice((160, 320)),
             keys=rng.randint(1, 4),
             sessions=0.0,
-            reads=rng.choice((0.2, 0.4)),
+            reads=rng.choice((0.3, 0.8)),
             patience_ns=rng.choice((400, 2500)) * MS,
             wander=rng.choice((0.2, 1.0)),
             attempts=rng.randint(3, 10),
@@ -114,4 +121,6 @@ def draw_options(rng: Random) -> Options:
         faults={kind: mean * intensity for kind, mean in _MEAN_FAULT_COUNTS.items() if rng.random() < 0.6},
         move_chunk_bytes=48 if rng.random() < 0.2 else 512 * 1024,
         wipes=rng.choice((0, 0, 4)),
+        mitigations=rng.choice((4, 8)),
+        lease_ms=rng.choice((100, 500, 1000)),
     )

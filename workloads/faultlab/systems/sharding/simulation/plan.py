@@ -29,6 +29,7 @@ TARGETED_FAULT_WEIGHTS = {
 }
 """The relative frequency of each kind of targeted fault."""
 ORDERS = ("move", "move", "split", "split", "merge", "merge", "cancel")
+MITIGATION_ORDERS = ("cache", "cache", "cache", "uncache", "readReplicas")
 
 
 def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
@@ -36,9 +37,11 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
     drafts: list[Action] = []
     for kind, mean in options.faults.items():
         drafts += [_draw_fault(rng, kind, options) for _ in _draw_poisson_range(rng, mean)]
-    drafts += [_draw_shard_operation(rng, options) for _ in _draw_poisson_range(rng, options.orders)]
+    drafts += [_draw_order(rng, options, ORDERS) for _ in _draw_poisson_range(rng, options.orders)]
     drafts += [_draw_targeted_fault(rng, options) for _ in _draw_poisson_range(rng, options.aimed)]
     drafts += [_draw_fault(rng, "wipe", options) for _ in _draw_poisson_range(rng, options.wipes)]
+    for _ in _draw_poisson_range(rng, options.mitigations):
+        drafts.append(_draw_order(rng, options, MITIGATION_ORDERS))
     drafts.sort(key=lambda action: action.at_ns)
     return tuple(msgspec.structs.replace(action, id=position) for position, action in enumerate(drafts))
 
@@ -79,13 +82,13 @@ def _draw_fault(rng: Random, kind: str, options: Options) -> Action:
     return msgspec.structs.replace(action, **changes)
 
 
-def _draw_shard_operation(rng: Random, options: Options) -> Action:
-    """Draws a shard operation. `pick` seeds the choice of shards, which depends on the map at that time."""
+def _draw_order(rng: Random, options: Options, orders: tuple[str, ...]) -> Action:
+    """Draws one of the orders. `pick` seeds the choice of shards and keys, which depends on the map then."""
     return Action(
         id=0,
         at_ns=int(options.chaos_ns * rng.uniform(0.05, 0.8)),
         kind="order",
-        detail=rng.choice(ORDERS),
+        detail=rng.choice(orders),
         pick=rng.randrange(1 << 30),
     )
 

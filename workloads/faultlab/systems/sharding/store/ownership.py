@@ -52,6 +52,13 @@ class IncomingMove(msgspec.Struct, array_like=True, omit_defaults=True):
     """The number of the latest batch that began to arrive in chunks."""
 
 
+class Lease(msgspec.Struct, frozen=True, array_like=True):
+    """A node's right to serve reads of a key from its cache (leases.py)."""
+
+    holder: str
+    length_ms: int
+
+
 class Ownership(msgspec.Struct, array_like=True):
     """A group's ownership state."""
 
@@ -69,6 +76,8 @@ class Ownership(msgspec.Struct, array_like=True):
 
     With an older map, a member would mistake one sub-shard of a counter for the whole counter.
     """
+    leases: dict[bytes, dict[int, Lease]] = {}
+    """The leases that are not released yet, by key and id. The id is the index of the granting entry."""
 
     def record_outcome(self, move: int, outcome: MoveOutcome) -> None:
         """Records how a move ended, and forgets the oldest outcomes beyond MAX_SETTLED."""

@@ -1,16 +1,19 @@
-"""Deliberate bugs for teaching: guards of shard moves that `break_rule` can switch off, one at a time."""
+"""Deliberate bugs for teaching: guards that `break_rule` can switch off, one at a time."""
 
 from typing import Literal, TypeAlias, get_args
 
 from faultlab.systems.raft.rules import find_rule
 
-Rule: TypeAlias = Literal["finishBeforeClose", "serveAnything", "reopenUnasked", "partsWithoutNumbers"]
+Rule: TypeAlias = Literal[
+    "finishBeforeClose", "serveAnything", "reopenUnasked", "partsWithoutNumbers", "ignoreRecall"
+]
 """Each removes one guard, and adds nothing:
 
 - `finishBeforeClose`: the target takes over the ranges while their source still serves them.
 - `serveAnything`: a command is applied without checking that the shard owns its keys.
 - `reopenUnasked`: a source that gets no reply from the target reopens the ranges.
 - `partsWithoutNumbers`: the target accepts a former leader's batch, however late it arrives.
+- `ignoreRecall`: a node confirms that it has given up a lease, and keeps its cached copy.
 """
 
 RULES: tuple[Rule, ...] = get_args(Rule)

@@ -2,7 +2,7 @@
 
 Ownership is checked when each command is applied, because a route may be out of date, and a leader may not
 yet have applied what its predecessor committed. A refused command has had no effect, and the refusal says
-where to send it instead.
+where to send it instead. Leases are checked at the same time: a leased key neither changes nor moves.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -27,6 +27,7 @@ from .chunks import ChunkBuffer
 from .items import export_item, import_item
 from .ownership import (
     IncomingMove,
+    Lease,
     OutgoingMove,
     Ownership,
     decode_ownership,
@@ -38,6 +39,7 @@ from .steps import FIRST_STEP, Item, Step
 
 OLD_MAP = error_line("TRYAGAIN this node's map of the store is out of date; nothing happened, try again")
 CLOSED = error_line("TRYAGAIN these keys are moving to another shard; nothing happened, try again")
+LEASED = error_line("TRYAGAIN a node has cached this key; nothing happened, try again")
 ELSEWHERE = "-ELSEWHERE "
 """The prefix of the error for keys that this group does not own.
 
@@ -69,6 +71,8 @@ _SINGLE_KEY_WRITES = {
 }
 """The common case: commands that need only an ownership check of one key."""
 _LISTINGS = frozenset((Op.DBSIZE, Op.KEYS, Op.SCAN))
+_BLOCKED_BY_ANY_LEASE = frozenset((Step.CLOSE, Step.KNOW))
+"""The steps after which a key can change outside this group's log."""
 
 
 class ShardStore(KeyValueStore):
@@ -110,6 +114,8 @@ class ShardStore(KeyValueStore):
             Step.FINISH: self._apply_finish,
             Step.REFUSE: self._apply_refuse,
             Step.KNOW: self._apply_know,
+            Step.LEASE: self._apply_lease,
+            Step.RELEASE: self._apply_release,
         }
         self._queries: dict[int, Callable[..., Result]] = {
             Step.ASK: self._get_move_state,
@@ -157,6 +163,9 @@ class ShardStore(KeyValueStore):
         error reply. During an outgoing move, also records the written keys as changed.
         """
         op = args[0]
+        leases = self.ownership.leases
+        if leases and any(is_blocked_by(key, args) for key in leases):
+            return LEASED
         run = _SINGLE_KEY_WRITES.get(op)
         if run is not None and self.ownership.giving is None and self._owns(args[1]):
             return run(self._data, args)
@@ -395,6 +404,26 @@ class ShardStore(KeyValueStore):
         taking = self.ownership.taking
         return taking if taking is not None and taking.move == move else None
 
+    # Read leases; ../leases.py describes them.
+
+    def _apply_lease(self, key: bytes, holder: str, length_ms: int, map_version: int) -> Result:
+        """Records a lease and returns its length; 0 if the key is not served here or the holder's map is too
+        old.
+        """
+        if not self._owns(key) or map_version < self.ownership.map_version:
+            return 0
+        self.ownership.leases.setdefault(key, {})[self.applied_index] = Lease(holder, length_ms)
+        return length_ms
+
+    def _apply_release(self, key: bytes, lease_ids: list[int]) -> Result:
+        """Removes these leases on a key, if they still exist; returns OK."""
+        leases = self.ownership.leases
+        for lease_id in lease_ids:
+            leases.get(key, {}).pop(lease_id, None)
+        if not leases.get(key):
+            leases.pop(key, None)
+        return "+OK"
+
     # Queries.
 
     def _get_move_state(self, move: int) -> Result:
@@ -441,6 +470,12 @@ class ShardStore(KeyValueStore):
             for key in self._data
             if key >= start and (end is None or key < end) and (owns is None or owns(key))
         ]
+
+
+def is_blocked_by(leased_key: bytes, args: list[Any]) -> bool:
+    """Returns whether a decoded write or step has to wait until the leases on a key are released."""
+    op = args[0]
+    return op in _BLOCKED_BY_ANY_LEASE or leased_key in args[_KEYS.get(op, _NO_KEYS)]
 
 
 def _to_intervals(ranges: Any) -> Intervals:

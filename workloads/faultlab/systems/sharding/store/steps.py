@@ -49,6 +49,9 @@ class Step(IntEnum):
     FINISH = 72
     REFUSE = 73
     KNOW = 74
+    LEASE = 75
+    """This op and RELEASE are sent only to groups whose nodes all support them (versions.py)."""
+    RELEASE = 76
     ASK = 80
     """This op and the following ones are reads."""
     RANGE = 81
@@ -119,6 +122,16 @@ def encode_chunk(move: int, number: int, position: int, count: int, data: bytes)
 def encode_require_map_version(map_version: int) -> bytes:
     """Encodes the step that sets the minimum map version with which a node may serve this group's keys."""
     return _encode((Step.KNOW, map_version))
+
+
+def encode_lease(key: bytes, holder: str, length_ms: int, map_version: int) -> bytes:
+    """Encodes the step that gives the node `holder`, whose map has this version, a read lease on a key."""
+    return _encode((Step.LEASE, key, holder, length_ms, map_version))
+
+
+def encode_release(key: bytes, lease_ids: Sequence[int]) -> bytes:
+    """Encodes the step that removes leases on a key which were given up or have run out."""
+    return _encode((Step.RELEASE, key, lease_ids))
 
 
 def requires_newer_map(command: bytes, map_version: int) -> bool:

@@ -3,11 +3,10 @@
 import random
 
 import pytest
-from msgspec.structs import replace
 
-from faultlab.contract.sharding import Mitigation, Partitioning
+from faultlab.contract.sharding import Partitioning
 from faultlab.systems.sharding.directory import changes
-from faultlab.systems.sharding.placement.shard_map import Cached, Scattered, SubSharded
+from faultlab.systems.sharding.placement.shard_map import Scattered, SubSharded
 from faultlab.systems.sharding.router.stored_names import (
     list_sub_shard_names,
     make_scattered_name,
@@ -43,45 +42,6 @@ def hold_back(world, name):
             take(encoded, **options)
 
     return let_go
-
-
-def cache_the_star(old):
-    """A store whose mitigator is off would drop the cache again."""
-    return changes.set_rule(replace(old, mitigation=Mitigation("observe")), Cached(b"star", 100))
-
-
-class TestCached:
-    @pytest.mark.slow
-    def test_an_answer_is_never_older_than_the_rule_allows(self):
-        world, rng = World(shards=2), random.Random(1)
-        world.ask("SET", "star", 0)
-        world.order(cache_the_star)
-        rest(world, 0.1)
-        written, stale = [(0, world.loop.now_s)], 0
-        for value in range(1, 300):
-            world.ask("SET", "star", value)
-            written.append((value, world.loop.now_s))
-            asked_s = world.loop.now_s
-            read = int(world.ask("GET", "star", at=rng.choice(world.names)))
-            assert read >= max(at for at, done_s in written if at == 0 or done_s <= asked_s - 0.1)
-            stale += read < value
-        assert stale > 100
-
-    @pytest.mark.slow
-    def test_the_leader_hears_little_of_it(self):
-        world = World(shards=2)
-        world.ask("SET", "star", 0)
-        world.order(cache_the_star)
-        rest(world, 0.1)
-        leader = leader_of(world, b"star")
-        at = next(name for name in world.names if name != leader)
-        answers = []
-        for _ in range(100):
-            answers += [world.send(at, "GET", "star") for _ in range(5)]
-            rest(world, 0.01)
-        assert all(answer.results == [b"0"] for answer in answers)
-        known, asked = (world.nodes[name].meter.sample(world.loop.now_s, {}).served for name in (at, leader))
-        assert known > 10 * asked > 0
 
 
 class TestSubSharded:

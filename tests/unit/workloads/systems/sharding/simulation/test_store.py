@@ -10,7 +10,9 @@ from msgspec.structs import replace
 from faultlab.sim.action import Action
 from faultlab.sim.case import DIAGRAM_FILE, TRACE_FILE, get_invariant_name, write_case
 from faultlab.sim.loop import MS
+from faultlab.sim.streams import RandomStreams
 from faultlab.systems.sharding.simulation.case import draw_case, run_seed
+from faultlab.systems.sharding.simulation.plan import draw_plan
 from faultlab.systems.sharding.store.rules import RULES
 
 pytestmark = pytest.mark.slow
@@ -20,6 +22,7 @@ NEEDS = {
     "serveAnything": (),
     "reopenUnasked": ("crashAt", "after finish", "target"),
     "partsWithoutNumbers": ("lateAt", "before close", "source"),
+    "ignoreRecall": (),
 }
 """What has to happen to a move until the missing guard shows; nothing where any move shows it."""
 MAX_SEEDS = 20
@@ -34,7 +37,7 @@ def moves_with(fault, seed, rule):
     options = replace(
         drawn.options, few_changes=0, part_keys=1, copy_bytes_per_s=500, chaos_ns=4000 * MS, clients=clients
     )
-    plan = []
+    plan = [Action(id=0, at_ns=790 * MS, kind="order", detail="cache")] if rule == "ignoreRecall" else []
     for number in range(8):
         at_ns = (800 + 300 * number) * MS
         if fault:
@@ -53,12 +56,19 @@ def test_no_invariant_is_broken_while_tokens_move_and_everything_goes_wrong(seed
     assert outcome.operations > 50
 
 
+def run_without_mitigations(seed, *, operations, reads):
+    drawn = draw_case(seed)
+    clients = replace(drawn.options.clients, operations=operations, reads=reads)
+    options = replace(drawn.options, mitigations=0, clients=clients)
+    return replace(drawn, options=options, plan=draw_plan(RandomStreams(seed).stream("plan"), options)).run()
+
+
 def test_a_move_that_loses_many_chunks_ends_in_time():
-    assert run_seed(840000536).violation is None
+    assert run_without_mitigations(840000536, operations=250, reads=0.2).violation is None
 
 
 def test_a_group_that_ends_while_it_takes_a_snapshot_does_not_crash_its_node():
-    assert run_seed(840004274).violation is None
+    assert run_without_mitigations(840004274, operations=120, reads=0.2).violation is None
 
 
 @pytest.mark.parametrize("rule", RULES)

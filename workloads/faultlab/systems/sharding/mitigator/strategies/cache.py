@@ -1,4 +1,4 @@
-"""Lets every node serve reads of a hot key from a short-lived cache. Skips keys that must be linearizable."""
+"""Lets every node serve reads of a hot key from a cache. Skips keys whose writes would keep emptying it."""
 
 from collections.abc import Iterator
 
@@ -10,30 +10,40 @@ from ..contract import HotSpot, SetRule
 from ..load_snapshot import LoadSnapshot
 from .contract import MAX_RULES, Proposal, has_any_prefix
 
-STALE_READS_COST = 3
+CACHE_COST = 3
+MIN_HIT_RATIO = 0.5
+
+
+def estimate_cache_hits(reads: float, writes: float, nodes: int, settings: Mitigation) -> float:
+    """Returns how many of a key's reads per second the caches would serve; 0 if that is too few to be useful.
+
+    Each node turns to the key's shard once in a lease. A write empties every cache, or with a time to live
+    only that of its own node.
+    """
+    if not settings.stale_reads_ms:
+        return 0.0
+    emptied = 1 if settings.cache_mode == "ttl" else nodes
+    hits = reads - writes * emptied - nodes * 1000 / settings.stale_reads_ms
+    return hits if hits >= MIN_HIT_RATIO * reads else 0.0
 
 
 def propose_cache(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -> Iterator[Proposal]:
-    """Proposes caching the hot node's most-read key among those that need not be linearizable.
-
-    Yields nothing if there is no such key, stale reads are off, or MAX_RULES is reached.
-    """
-    if not settings.stale_reads_ms or len(snapshot.rules) >= MAX_RULES:
+    """Proposes caching each of the hot node's keys that a cache would help, unless MAX_RULES is reached."""
+    if len(snapshot.rules) >= MAX_RULES:
         return
-    cacheable = [
-        key
-        for key in snapshot.get_node_hot_keys(spot.node)
-        if key.reads and not has_any_prefix(key.key, settings.linearizable_keys)
-    ]
-    if not cacheable:
-        return
-    hot = max(cacheable, key=lambda key: key.reads)
-    share = formatting.format_share(hot.reads / snapshot.measured[spot.node])
-    yield Proposal(
-        mitigation="cache",
-        action=SetRule(Cached(hot.key, settings.stale_reads_ms)),
-        shift=snapshot.shift_to_all(spot.node, hot.reads),
-        cost=STALE_READS_COST,
-        reason=f"{share} of it is reads of {formatting.format_key(hot.key)}, so"
-        f" any node may answer them from a cache that is at most {settings.stale_reads_ms} ms old",
-    )
+    if settings.cache_mode == "ttl":
+        condition = f"that is at most {settings.stale_reads_ms} ms old"
+    else:
+        condition = "that every write invalidates first"
+    for hot in snapshot.get_node_hot_keys(spot.node):
+        hits = estimate_cache_hits(hot.reads, hot.writes, len(snapshot.measured), settings)
+        if hits and not has_any_prefix(hot.key, settings.linearizable_keys):
+            share = formatting.format_share(hot.reads / snapshot.measured[spot.node])
+            yield Proposal(
+                mitigation="cache",
+                action=SetRule(Cached(hot.key, settings.stale_reads_ms)),
+                shift=snapshot.shift_to_all(spot.node, hits),
+                cost=CACHE_COST,
+                reason=f"{share} of it is reads of {formatting.format_key(hot.key)}, so"
+                f" any node may answer them from a cache {condition}",
+            )

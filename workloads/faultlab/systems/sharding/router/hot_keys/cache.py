@@ -1,78 +1,166 @@
-"""Serves reads of hot keys from a short-lived cache on any node (`Cached`).
+"""Serves reads of hot keys from a cache on any node (`Cached`).
 
-A reply may be as old as the rule allows. Its age counts from when this node requested it, so only this node's
-clock matters. While one request is in flight, other reads wait for its reply and use it if it is fresh
-enough.
+A node keeps the replies to reads that it sent during a lease on their key, and drops them with the lease.
+
+- By default the key's shard grants the lease, and the key does not change meanwhile (../../leases.py).
+- With `cache_mode` "ttl" the node asks nobody, so a reply may be as old as the lease. Only a write through
+  this node ends the lease early.
+
+Reads that arrive during a lease share one request to the shard. Its reply is right for each of them: it shows
+either the state at a time while the read waited, or an earlier state that still held when the read arrived.
 """
 
 from collections.abc import Callable
-from typing import TypeAlias
+from functools import partial
+from math import inf
 
+import msgspec
+
+from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.encoder import Result
-from faultlab.runtime.resp.handler import Slot
+from faultlab.runtime.resp.handler import Kind, Slot
+from faultlab.systems.sharding.directory.maps import MapCache
+from faultlab.systems.sharding.leases import MAX_CLOCK_DRIFT
+from faultlab.systems.sharding.placement.shard_map import Cached, GroupId, ShardMap
 from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
+from faultlab.systems.sharding.router.router import Router
+from faultlab.systems.sharding.service import AdmissionControl
+from faultlab.systems.sharding.store.steps import encode_lease
 
-MAX_ENTRIES = 256
-"""The limit on cached replies. The oldest is evicted first."""
+MAX_REPLIES = 8
+"""The limit on the cached replies for one key. Other reads of the key go to its shard."""
+MAX_LEASE_MS = 1000
+"""A write that waits out a lease must still be answered within the router's timeout."""
+_PATIENCE_S = 0.05
+"""How long reads wait for a lease, and how long a node waits before it asks again for a denied lease."""
 
-Fetch: TypeAlias = Callable[[Slot], None]
-"""Sends the read to its shard, with a slot for the reply."""
-ServeCached: TypeAlias = Callable[[Result, Slot], None]
-"""Gives a client a cached result, as soon as the node's capacity allows."""
+
+class _Reply(msgspec.Struct):
+    """The cached reply to one read."""
+
+    result: Result = None
+    waiting: list[Slot] | None = []
+    """The reads that wait for the reply; None once it has arrived."""
 
 
-class _Entry:
-    """The cache entry for one request."""
+class _HeldLease(msgspec.Struct):
+    """This node's lease on a key, from its request on."""
 
-    __slots__ = ("has_result", "requested_s", "result", "waiting")
-
-    def __init__(self, requested_s: float) -> None:
-        self.requested_s = requested_s
-        self.has_result = False
-        self.result: Result = None
-        self.waiting: list[Slot] = []
+    map_version: int
+    """A lease ends with its map, since the next map may have other settings."""
+    ends_s: float = inf
+    renews_s: float = inf
+    is_granted: bool = False
+    waiting: list[tuple[bytes, Slot]] | None = []
+    """The reads that wait for the grant; None once they have stopped waiting."""
+    replies: dict[bytes, _Reply] = {}
 
 
 class HotKeyCache:
-    """Caches replies to reads of hot keys on one node."""
+    """Holds one node's leases, and the replies that they cover."""
 
-    def __init__(self, time_s: Callable[[], float]) -> None:
-        self._time_s = time_s
-        self._entries: dict[bytes, _Entry] = {}
-
-    def read(
-        self, command: bytes, max_age_s: float, slot: Slot, fetch: Fetch, serve_cached: ServeCached
+    def __init__(
+        self,
+        node: str,
+        router: Router,
+        maps: MapCache,
+        timer: Timer,
+        service: AdmissionControl,
+        knows_leases: Callable[[GroupId], bool],
     ) -> None:
-        """Serves a read from a reply that is at most `max_age_s` old, fetching and caching a new one if
-        necessary. Concurrent reads wait for the same fetch, and errors are not cached.
-        """
-        now_s = self._time_s()
-        entry = self._entries.get(command)
-        if entry is not None and now_s - entry.requested_s <= max_age_s:
-            if entry.has_result:
-                serve_cached(entry.result, slot)
-            else:
-                entry.waiting.append(slot)
+        """`knows_leases(group)` returns whether all nodes of a group understand a request for a lease."""
+        self._node = node
+        self._router = router
+        self._maps = maps
+        self._timer = timer
+        self._service = service
+        self._knows_leases = knows_leases
+        self._leases: dict[bytes, _HeldLease] = {}
+
+    def read(self, current: ShardMap, rule: Cached, command: bytes, slot: Slot) -> None:
+        """Serves a read of the rule's key, from the cache if possible. Gets or renews the lease as needed."""
+        now_s = self._timer.time()
+        lease = self._leases.get(rule.key)
+        if lease is None or now_s >= lease.ends_s or lease.map_version != current.version:
+            lease = _HeldLease(current.version, waiting=[(command, slot)])
+            self._leases[rule.key] = lease
+            self._timer.call_later(_PATIENCE_S, self._stop_waiting, rule.key, lease)
+            self._request_lease(current, rule, lease)
+        elif lease.waiting is not None:
+            lease.waiting.append((command, slot))
+        else:
+            self._serve(rule.key, lease, command, slot)
+            if now_s >= lease.renews_s:
+                self._request_lease(current, rule, lease)
+
+    def evict(self, key: bytes) -> None:
+        """Gives up the lease on a key, also if its grant is still on the way."""
+        self._leases.pop(key, None)
+
+    def expire(self) -> None:
+        """Frees the replies of leases that have run out. Call it periodically."""
+        now_s = self._timer.time()
+        self._leases = {key: lease for key, lease in self._leases.items() if now_s < lease.ends_s}
+
+    def _request_lease(self, current: ShardMap, rule: Cached, lease: _HeldLease) -> None:
+        """Asks the key's shard to grant or extend a lease; in mode "ttl", grants it at once."""
+        now_s = self._timer.time()
+        length_ms = min(rule.for_ms, current.mitigation.stale_reads_ms)
+        lease.renews_s = inf
+        if current.mitigation.cache_mode == "ttl":
+            lease.is_granted = True
+            lease.ends_s = now_s + length_ms / 1000
+            self._stop_waiting(rule.key, lease)
             return
-        entry = _Entry(now_s)
-        self._entries.pop(command, None)
-        self._entries[command] = entry
-        if len(self._entries) > MAX_ENTRIES:
-            del self._entries[next(iter(self._entries))]
+        on_reply = partial(self._on_lease_reply, rule.key, lease, now_s)
+        group = self._maps.group_of(rule.key)
+        if group is not None and self._knows_leases(group):
+            step = encode_lease(rule.key, self._node, min(length_ms, MAX_LEASE_MS), current.version)
+            self._router.send_internal(group, Kind.WRITE, step, CallbackSlot(on_reply))
+        else:
+            on_reply(0)
 
-        def on_reply(result: Result) -> None:
-            entry.result = result
-            entry.has_result = True
-            if is_error(result) and self._entries.get(command) is entry:
-                del self._entries[command]
-            slot.resolve(result, None, None)
-            waiting = entry.waiting
-            entry.waiting = []
-            is_fresh = self._time_s() - entry.requested_s <= max_age_s
-            for other in waiting:
-                if is_fresh or is_error(result):
-                    serve_cached(result, other)
-                else:
-                    self.read(command, max_age_s, other, fetch, serve_cached)
+    def _on_lease_reply(self, key: bytes, lease: _HeldLease, requested_s: float, length_ms: Result) -> None:
+        """Starts or extends a granted lease. A lease that has run out stays ended, since the key may have
+        changed before the extension.
+        """
+        now_s = self._timer.time()
+        if isinstance(length_ms, int) and length_ms > 0 and now_s < lease.ends_s:
+            length_s = length_ms / 1000 * (1 - MAX_CLOCK_DRIFT)
+            lease.is_granted = True
+            lease.ends_s = requested_s + length_s
+            lease.renews_s = requested_s + max(length_s * 3 / 4, _PATIENCE_S)
+        elif not lease.is_granted:
+            lease.ends_s = now_s + _PATIENCE_S
+        self._stop_waiting(key, lease)
 
-        fetch(CallbackSlot(on_reply))
+    def _stop_waiting(self, key: bytes, lease: _HeldLease) -> None:
+        """Serves the reads that wait for a lease, whether or not it was granted."""
+        waiting = lease.waiting or []
+        lease.waiting = None
+        for command, slot in waiting:
+            self._serve(key, lease, command, slot)
+
+    def _serve(self, key: bytes, lease: _HeldLease, command: bytes, slot: Slot) -> None:
+        """Answers a read from the lease's replies, or else sends it to the shard. Errors are not cached."""
+        is_valid = lease.is_granted and self._leases.get(key) is lease and self._timer.time() < lease.ends_s
+        reply = lease.replies.get(command)
+        if not is_valid or (reply is None and len(lease.replies) >= MAX_REPLIES):
+            self._router.submit_uncached(command, key, slot)
+        elif reply is None:
+            lease.replies[command] = _Reply()
+            on_reply = partial(self._on_reply, key, lease, command, slot)
+            self._router.submit_uncached(command, key, CallbackSlot(on_reply))
+        elif reply.waiting is not None:
+            reply.waiting.append(slot)
+        else:
+            self._service.serve_cached(command, key, reply.result, slot)
+
+    def _on_reply(self, key: bytes, lease: _HeldLease, command: bytes, slot: Slot, result: Result) -> None:
+        """Caches the shard's reply, and passes it to the reads that wait for it."""
+        waiting = lease.replies.pop(command).waiting or []
+        if not is_error(result):
+            lease.replies[command] = _Reply(result, None)
+        slot.resolve(result, None, None)
+        for other in waiting:
+            self._service.serve_cached(command, key, result, other)
