@@ -7,6 +7,7 @@ system, and `--help` or a bad configuration loads none.
 import argparse
 import logging
 import os
+import re
 import signal
 import sys
 from collections.abc import Callable, Sequence
@@ -22,7 +23,7 @@ from faultlab.contract.addresses import ALL_ADDRESSES
 from faultlab.contract.group import GroupConfig
 from faultlab.contract.lock_reports import DashboardConfig
 from faultlab.contract.locks import LockersConfig
-from faultlab.contract.member import EXIT_DATA, RaftConfig
+from faultlab.contract.member import EXIT_DATA, MEMORY_LIMIT_VARIABLE, RaftConfig
 from faultlab.contract.ports import ADMIN_PORT, LOCUST_PORT, PEER_PORT
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.runtime.errors import ConfigError, MemberError
@@ -228,7 +229,7 @@ def _run_shards(arguments: argparse.Namespace) -> None:
 
     log_to_stderr()
     try:
-        run(lambda: ShardMember(config, arguments.member, arguments.listen))
+        run(lambda: ShardMember(config, arguments.member, arguments.listen, _read_memory_limit()))
     except (BadState, DamagedLog) as error:
         sys.exit(_report_error(f"{config.data_dir}: {error}", EXIT_DATA))
     except RaftError as error:
@@ -239,6 +240,18 @@ def _require_member(arguments: argparse.Namespace) -> None:
     """Raises ConfigError unless `--member` or `POD_NAME` says which member this process is."""
     if not arguments.member:
         raise ConfigError("which member is this? Give --member NAME, or set POD_NAME in the environment")
+
+
+def _read_memory_limit() -> int | None:
+    """Returns the memory limit in bytes that the environment gives, if any; raises ConfigError."""
+    text = os.environ.get(MEMORY_LIMIT_VARIABLE)
+    if not text:
+        return None
+    if not re.fullmatch("[1-9][0-9]{6,17}", text):
+        raise ConfigError(
+            f"{MEMORY_LIMIT_VARIABLE} is {text!r}; write bytes, at least a million, such as 268435456"
+        )
+    return int(text)
 
 
 def _run_raft(arguments: argparse.Namespace) -> None:
@@ -259,7 +272,7 @@ def _run_raft(arguments: argparse.Namespace) -> None:
     try:
         if arguments.replace:
             config = replace(config, arguments.member)
-        run(lambda: RaftMember(config, arguments.member, arguments.listen))
+        run(lambda: RaftMember(config, arguments.member, arguments.listen, _read_memory_limit()))
     except BadState as error:
         message = f"{config.data_dir}: {error}. Restore the directory, or replace the member (--replace)"
         sys.exit(_report_error(message, EXIT_DATA))

@@ -1,5 +1,6 @@
 """Each hosted subcommand of `faultlab-node` finds its system."""
 
+import contextlib
 import json
 from importlib import import_module
 
@@ -28,3 +29,20 @@ def test_a_hosted_subcommand_runs_the_system_of_its_package(command, package, tm
         patch.setattr("signal.signal", lambda *_: None)
         node.main([command, "--config", str(config), "--member", "a"])
     assert started == [import_module(f"faultlab.systems.{package}.system").SYSTEM]
+
+
+@needs_linux
+@pytest.mark.parametrize(("text", "limit"), [("268435456", 2**28), ("", None), ("256Mi", "refused")])
+def test_a_store_takes_its_memory_limit_from_the_environment(text, limit, tmp_path, monkeypatch, caplog):
+    config = tmp_path / "config.json"
+    config.write_text(json.dumps({"cluster": "demo", "members": [{"name": "a", "host": "127.0.0.1"}]}))
+    limits = []
+    monkeypatch.setenv("FAULTLAB_MEMORY_LIMIT", text)
+    monkeypatch.setattr("faultlab.systems.raft.member.RaftMember", lambda *arguments: arguments[3])
+    monkeypatch.setattr("faultlab.runtime.process.run", lambda make: limits.append(make()))
+    monkeypatch.setattr("faultlab.runtime.process.log_to_stderr", lambda: None)
+    with monkeypatch.context() as patch, contextlib.suppress(SystemExit):
+        patch.setattr("signal.signal", lambda *_: None)
+        node.main(["raft", "--config", str(config), "--member", "a"])
+    assert limits == ([] if limit == "refused" else [limit])
+    assert ("FAULTLAB_MEMORY_LIMIT" in caplog.text) == (limit == "refused")

@@ -55,7 +55,9 @@ _POLL_S = 0.01
 class ShardMember(MemberShell):
     """A node's process. Serves as the admin port's `Observed`."""
 
-    def __init__(self, config: ShardsConfig, member: str, listen: str) -> None:
+    def __init__(
+        self, config: ShardsConfig, member: str, listen: str, memory_limit_bytes: int | None = None
+    ) -> None:
         """Raises ConfigError, or a StorageError when the data directory cannot be used."""
         self._address: PeerAddress = check_config(config, member)
         self._config = config
@@ -115,6 +117,7 @@ class ShardMember(MemberShell):
             time.process_time,
             version_of=versions.get,
             on_superseded=lambda: self._retire(f"another disk has replaced this one of {member}"),
+            memory_limit_bytes=memory_limit_bytes,
         )
         self._node = ShardNode(config, member, host, emitter, _exit_broken)
         self.actions: Mapping[str, Action] = AdminCommands(
@@ -186,8 +189,12 @@ class ShardMember(MemberShell):
         exit_refused(log, f"{reason}. Start it again: it will rejoin under a new id and copy its shards")
 
     def _build_info(self) -> InfoSections:
-        """Returns the INFO reply's `Shards` section: the map version and this node's number of groups."""
-        return {"Shards": {"map_version": self._node.maps.version, "groups": len(self._node.groups)}}
+        """Returns the sections of INFO: this node's memory, its map version and its number of groups."""
+        memory = self._node.memory
+        return {
+            "Memory": memory.describe(memory.used_bytes),
+            "Shards": {"map_version": self._node.maps.version, "groups": len(self._node.groups)},
+        }
 
     # The admin port (runtime/admin.py).
 
@@ -208,6 +215,7 @@ class ShardMember(MemberShell):
             "kv_keys": ("Keys held.", sum(len(member.store) for member in groups)),
             "map_version": ("Version of the store's map.", self._node.maps.version),
             "wal_bytes": ("Length of the write-ahead log.", self._log.log_bytes),
+            **self._node.memory.collect_gauges(self._node.memory.used_bytes),
         }
         return gauges, {"wal_syncs": ("Group commits since the start.", self._log.syncs)}, {}
 

@@ -37,10 +37,19 @@ from .directory.controller import MAP_KEY, Controller
 from .directory.loads import LoadSamples, decode_sample, encode_sample
 from .directory.maps import MAP_CHANNEL, MapCache
 from .groups.ledger import Founding
-from .groups.links import ADDRESSED, CONTROL, GROUPS_CHANNEL, GroupLinks, read_addressed, read_group_payloads
+from .groups.links import (
+    ADDRESSED,
+    CONTROL,
+    GROUPS_CHANNEL,
+    MEMORY,
+    GroupLinks,
+    read_addressed,
+    read_group_payloads,
+)
 from .groups.member import GroupMember, SharedResources
 from .groups.shared_log import SharedLog
 from .leases import LEASE_CHANNEL, LEASES_VERSION, LeaseKeeper, Recall, decode_recall, encode_recall
+from .memory import NodeMemory
 from .mitigator.meter import Meter
 from .mitigator.mitigator import Mitigator
 from .placement.intervals import Intervals
@@ -86,6 +95,7 @@ class NodeHost(NamedTuple):
     """Returns the version that a node has announced (versions.py)."""
     on_superseded: Callable[[], None] = lambda: None
     """Called when the map says that another disk has replaced this node's."""
+    memory_limit_bytes: int | None = None
 
 
 class ShardNode:
@@ -110,10 +120,12 @@ class ShardNode:
         self.groups: dict[GroupId, GroupMember] = {}
         self._movers: dict[GroupId, Mover] = {}
         self.maps = MapCache(host.peers.links, config.directory, self._on_new_map)
+        links = GroupLinks(host.peers, host.timer)
+        self.memory = NodeMemory(host.memory_limit_bytes, name, self.groups, self.maps, links)
         self._shared = SharedResources(
             name,
             host.log,
-            GroupLinks(host.peers, host.timer),
+            links,
             host.timer,
             host.clock,
             host.disk,
@@ -121,6 +133,7 @@ class ShardNode:
             host.group_settings(make_group_settings(config)),
             on_broken,
             host.core_settings,
+            self.memory,
         )
         self.meter = Meter(name, now_s=host.timer.time(), rng=host.rng)
         self.service = AdmissionControl(name, self.maps, host.timer, self.meter)
@@ -209,6 +222,8 @@ class ShardNode:
         to = self._name
         if group == CONTROL:
             self.rejoin.on_message(peer, data)
+        elif group == MEMORY:
+            self.memory.on_report(peer, data)
         elif group == ADDRESSED:
             group, sender, to, data = read_addressed(data)
             if name_of(sender) != peer:
@@ -253,6 +268,7 @@ class ShardNode:
         if self.service.pauses:
             self._tick_pauses()
         self._poll_directory()
+        self.memory.advance(count)
         self._ticks += count
         if self._ticks >= _TICKS_PER_POLL:
             self._ticks = 0
@@ -436,6 +452,7 @@ class ShardNode:
             lambda move, reason: self._emitter.emit(
                 "MoveBlocked", f"{self._emitter.node} cannot finish move {move}: {reason}", index=move
             ),
+            partial(self.memory.check_move, group),
         )
         self._movers[group] = Mover(
             group,

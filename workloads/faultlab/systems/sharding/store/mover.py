@@ -75,6 +75,8 @@ class MoverChannels(NamedTuple):
     """Returns the reason why a group cannot be sent chunks, or None if it can."""
     on_blocked: Callable[[int, str], None] = lambda _move, _reason: None
     """Reports why a move cannot continue, once for each reason."""
+    room_problem: Callable[[GroupId, int], str | None] = lambda _group, _bytes: None
+    """Returns the reason why a group's nodes cannot take so many more bytes, or None if they can."""
 
 
 class _Batch(msgspec.Struct):
@@ -86,7 +88,6 @@ class _Batch(msgspec.Struct):
     paced_bytes: int = 0
     """The bytes counted against `Pace.bytes_per_second`."""
     chunks_sent: int = 0
-    blocked_by: str | None = None
 
 
 class _Progress(msgspec.Struct):
@@ -107,6 +108,7 @@ class _Progress(msgspec.Struct):
     large_changes: int = 0
     part: _Batch | None = None
     """The batch that is being sent, if any."""
+    blocked_by: str | None = None
 
 
 class Mover:
@@ -177,6 +179,12 @@ class Mover:
             return
         if progress.keys is None:
             progress.keys = self._store.list_keys_in(giving.places, progress.copied)
+        if progress.part is None and progress.keys and not giving.closed:
+            left_share = len(progress.keys) / max(len(progress.keys), len(self._store))
+            problem = self._channels.room_problem(giving.to, int(left_share * self._store.used_bytes))
+            if problem is not None:
+                self._handle_blocked(giving, progress, problem)
+                return
         if progress.part is None:
             progress.part = (
                 self._make_key_batch(giving, progress.keys)
@@ -236,7 +244,8 @@ class Mover:
         problem = self._channels.chunk_problem(giving.to) if count > 1 else None
         if problem is not None:
             if len(command) > MAX_UNCHUNKED_BYTES:
-                self._handle_blocked(giving, batch, problem)
+                value = f"a value of {len(command) / 2**20:.0f} MiB"
+                self._handle_blocked(giving, progress, f"{value} has to be sent in chunks, but {problem}")
                 return
             count = 1
         if not giving.closed:
@@ -247,7 +256,7 @@ class Mover:
                 giving.move, batch.number, position, count, command[position * size : (position + 1) * size]
             )
             if position + 1 < count:
-                self._send_intermediate(giving, batch, command, chunks=1)
+                self._send_intermediate(giving, command, batch)
                 return
         progress.part = None
         moment("cutover" if batch.final else "copying")
@@ -255,28 +264,23 @@ class Mover:
         if batch.final:
             self._on_cutover(giving.places, giving.to)
 
-    def _handle_blocked(self, giving: OutgoingMove, batch: _Batch, problem: str) -> None:
-        """Waits for the target's nodes to support chunks, or aborts the move if its ranges are closed.
+    def _handle_blocked(self, giving: OutgoingMove, progress: _Progress, problem: str) -> None:
+        """Waits until the target's nodes can take the keys, or aborts the move if its ranges are closed.
 
         Nobody serves closed ranges, so waiting then would make their keys unavailable.
         """
-        if problem != batch.blocked_by:
-            batch.blocked_by = problem
-            size = f"{len(batch.command) / 2**20:.0f} MiB"
-            self._channels.on_blocked(
-                giving.move, f"a value of {size} has to be sent in chunks, but {problem}"
-            )
+        if problem != progress.blocked_by:
+            progress.blocked_by = problem
+            self._channels.on_blocked(giving.move, problem)
         if giving.closed:
             self._send_to_target(giving, steps.encode_refuse(giving.move))
         else:
             # Queries the move's state, in case it is cancelled meanwhile.
             self._wait_until_s = self._time() + BLOCKED_RETRY_S
-            self._send_intermediate(
-                giving, batch, steps.encode_take(giving.move, giving.places, self._group), chunks=0
-            )
+            self._send_intermediate(giving, steps.encode_take(giving.move, giving.places, self._group))
 
-    def _send_intermediate(self, giving: OutgoingMove, batch: _Batch, command: bytes, chunks: int) -> None:
-        """Sends a command that does not complete the batch, and counts `chunks` as sent if it succeeds.
+    def _send_intermediate(self, giving: OutgoingMove, command: bytes, batch: _Batch | None = None) -> None:
+        """Sends a command that completes no batch; if it succeeds, counts it as a chunk of `batch`, if given.
 
         Without a reply the command is sent again, after a wait that follows the last round trip. A large
         value has many chunks, and the router's timeout for each lost chunk would add up.
@@ -288,10 +292,10 @@ class Mover:
             if response is None:
                 return
             self._resend_after_s = max(MIN_RESEND_S, 4 * (self._time() - sent_at_s))
-            if response[0] == b"taking":
-                batch.chunks_sent += chunks
-            else:
+            if response[0] != b"taking":
                 self._progress = None
+            elif batch is not None:
+                batch.chunks_sent += 1
 
         self._request(lambda reply: self._channels.send_to_group(giving.to, command, reply), on_response)
 

@@ -71,7 +71,7 @@ class Store:
 
     async def begin(self, directory, config, name):
         directory.mkdir()
-        member = ShardMember(config, name, HOST)
+        member = ShardMember(config, name, HOST, 256 * 2**20)
         await member.start()
         return member
 
@@ -105,6 +105,13 @@ def test_a_plain_client_sees_one_redis(store):
     assert client.mget("plain:7", "plain:8", "nobody") == [b"7", b"8", None]
     assert len(set(client.scan_iter("plain:*"))) == len(client.keys("plain:*")) == 50
     assert client.delete(*client.keys("plain:*")) == 50
+
+
+def test_a_node_shows_the_memory_of_its_data_and_the_bound(store):
+    client = redis.Redis(port=store.ports[0])
+    memory = client.info("memory")
+    assert 0 < memory["used_memory"] < memory["maxmemory"] == 64 * 2**20
+    assert client.config_get("maxmemory") == {"maxmemory": str(64 * 2**20)}
 
 
 def test_a_cluster_client_finds_its_way_and_notices_when_a_shard_moves(store):
