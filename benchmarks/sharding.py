@@ -9,6 +9,7 @@ Cluster's slots. `ways`: what moves when a node joins or leaves, by the textbook
 
 These run nodes on loopback. `groups`: the writes of 16 groups beside those of one, and of etcd (raft.py says
 what that needs). `idle`: what 64 groups take at rest. `moves`: 50 moves under load, judged by the checker.
+`hot-key`: half of the traffic on one key, without a cache, with leases and with a time to live.
 """
 
 import argparse

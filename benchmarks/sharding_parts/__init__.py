@@ -1,6 +1,6 @@
 """The parts of benchmarks/sharding.py: a module and a line each."""
 
-from . import balance, groups, idle, moves, planning, ways
+from . import balance, groups, hot_key, idle, moves, planning, ways
 from .findings import Part
 
 PARTS: dict[str, Part] = {
@@ -10,4 +10,5 @@ PARTS: dict[str, Part] = {
     "groups": groups.measure,
     "idle": idle.measure,
     "moves": moves.measure,
+    "hot-key": hot_key.measure,
 }

@@ -17,13 +17,14 @@ from side_by_side.targets import Verdict
 
 from faultlab.checker import CheckResult, check
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsStatus
+from faultlab.contract.sharding import NodeSettings, Partitioning
 from faultlab.history import read_events
 from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.workloads.contract import Invocation
 from faultlab.percentiles import percentile
 from faultlab.systems.sharding.placement.partition import make_initial_map
 
+from .connection import Connection
 from .findings import Findings
 from .store_cluster import StoreCluster
 
@@ -103,7 +104,7 @@ class _Load:
 
     async def _move(self) -> float:
         """Moves one shard to the node that has no replica of it."""
-        status = await self._directory()
+        status = await asyncio.to_thread(self._cluster.directory_status)
         shard = self._chance.choice(status.shards)
         [free] = {node.name for node in status.nodes} - set(shard.nodes)
         self._moving = shard.id
@@ -114,7 +115,7 @@ class _Load:
         code, answer = await asyncio.to_thread(self._cluster.ask, leader, "POST", "/moves", order)
         if code != 200:
             raise BenchmarkError(f"a move was refused: {code} {answer.decode()}")
-        while (await self._directory()).moves:
+        while (await asyncio.to_thread(self._cluster.directory_status)).moves:
             if time.monotonic() > begun_s + _MAX_MOVE_S:
                 raise BenchmarkError(f"a move did not end within {_MAX_MOVE_S:g} s")
             await asyncio.sleep(_POLL_S)
@@ -122,21 +123,11 @@ class _Load:
         await asyncio.sleep(4 / PER_SECOND * CLIENTS)  # those that began before its end
         return took_s
 
-    async def _directory(self) -> ShardsStatus:
-        """The status that its leader reports."""
-        for _ in range(100):
-            for index in range(3):
-                status = await asyncio.to_thread(self._cluster.status, index)
-                if status is not None and status.leader == status.member:
-                    return status
-            await asyncio.sleep(_POLL_S)
-        raise BenchmarkError("nobody leads the directory")
-
     async def _write(self, number: int) -> None:
         """Sends one client's writes, one after another, at its share of the rate."""
         process, chance = self._recorder.allocate_process(), Random(self._chance.random())
         index = number % NODES
-        connection = await _Connection.to(*self._cluster.client_address(index))
+        connection = await Connection.to(*self._cluster.client_address(index))
         while not self._over:
             await asyncio.sleep(chance.expovariate(PER_SECOND / CLIENTS))
             shard = self._moving if chance.random() < 0.5 else chance.choice(list(self._keys))
@@ -151,13 +142,13 @@ class _Load:
     async def _read(self, number: int) -> None:
         """Makes the final reads of one client's share of the keys."""
         process, index = self._recorder.allocate_process(), number % NODES
-        connection = await _Connection.to(*self._cluster.client_address(index))
+        connection = await Connection.to(*self._cluster.client_address(index))
         for key in [key for keys in self._keys.values() for key in keys][number::CLIENTS]:
             await self._ask(connection, process, Invocation("read", key, None, "counter"), "GET", index)
         connection.close()
 
     async def _ask(
-        self, connection: "_Connection", process: int, operation: Invocation, command: str, index: int
+        self, connection: Connection, process: int, operation: Invocation, command: str, index: int
     ) -> tuple[float, bool]:
         """Sends a request. Returns how long it took, and whether its outcome is known."""
         member = f"m{index}"
@@ -172,30 +163,6 @@ class _Load:
             process, operation, outcome, since_ns=since_ns, member=member, value=value, error=error
         )
         return took_ms, outcome != "info"
-
-
-class _Connection:
-    """One request at a time."""
-
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader, self._writer = reader, writer
-        self._answers = hiredis.Reader(replyError=hiredis.ReplyError)
-
-    @classmethod
-    async def to(cls, host: str, port: int) -> "_Connection":
-        return cls(*await asyncio.open_connection(host, port))
-
-    async def ask(self, *command: str) -> object:
-        self._writer.write(hiredis.pack_command(command))
-        while (answer := self._answers.gets()) is False:
-            data = await self._reader.read(4096)
-            if not data:
-                raise BenchmarkError("a node has closed a client's connection")
-            self._answers.feed(data)
-        return answer
-
-    def close(self) -> None:
-        self._writer.close()
 
 
 def _keys_by_shard() -> dict[int, Sequence[str]]:

@@ -5,15 +5,17 @@ import http.client
 import json
 import socket
 import sys
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, ClassVar
 
 import msgspec
 from side_by_side.cluster import Cluster, Location, loopback
+from side_by_side.processes import BenchmarkError
 
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.sharding import NodeSettings, ShardsConfig, ShardsStatus, StoreSettings
+from faultlab.contract.sharding import Mitigation, NodeSettings, ShardsConfig, ShardsStatus, StoreSettings
 from faultlab.systems.sharding.router.topology import compute_cluster_port
 
 _HTTP_TIMEOUT_S = 5.0
@@ -26,19 +28,30 @@ class StoreCluster(Cluster):
 
     system: ClassVar[str] = "store"
 
-    def __init__(self, directory: Path, size: int = 3, *, shards: int = 16, **settings: Any) -> None:
+    def __init__(
+        self,
+        directory: Path,
+        size: int = 3,
+        *,
+        shards: int = 16,
+        capacity: float | None = None,
+        mitigation: Mitigation | None = None,
+        **settings: Any,
+    ) -> None:
         """`settings`: more of ShardsConfig, by its Python names."""
         super().__init__(directory, size, _free_locations(size))
         self._shards = shards
+        self._capacity = capacity
+        self._mitigation = mitigation or Mitigation()
         self._settings = settings
 
     def prepare(self) -> None:
         names = [f"m{index}" for index in range(len(self.locations))]
-        nodes = [NodeSettings(self._address(index)) for index in range(len(names))]
+        nodes = [NodeSettings(self._address(index), self._capacity) for index in range(len(names))]
         for name in names:
             config = ShardsConfig(
                 cluster="bench",
-                settings=StoreSettings(tuple(nodes)),
+                settings=StoreSettings(tuple(nodes), self._mitigation),
                 directory=tuple(names[:3]),
                 shards=self._shards,
                 data_dir=str(self.directory / f"data-{name}"),
@@ -77,6 +90,16 @@ class StoreCluster(Cluster):
         except (OSError, http.client.HTTPException):
             return None
         return msgspec.json.decode(body, type=ShardsStatus) if code == 200 else None
+
+    def directory_status(self) -> ShardsStatus:
+        """The status that the directory's leader reports."""
+        for _ in range(100):
+            for index in range(3):
+                status = self.status(index)
+                if status is not None and status.leader == status.member:
+                    return status
+            time.sleep(0.02)
+        raise BenchmarkError("nobody leads the directory")
 
     def ask(self, index: int, method: str, path: str, body: object = None) -> tuple[int, bytes]:
         """Sends a request to a node's admin port, and returns the response's status and body."""
