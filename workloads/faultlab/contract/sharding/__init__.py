@@ -25,6 +25,7 @@ The directory's leader emits the others:
 
 from faultlab.contract.facts.sharding import Handover, LoadSample
 from faultlab.contract.sharding.config import (
+    CacheMode,
     HashFunction,
     HotSpotKind,
     Mitigation,
@@ -44,11 +45,13 @@ from faultlab.contract.sharding.status import (
     KeyLoad,
     MoveStatus,
     NodeStatus,
+    RuleStatus,
     ShardsStatus,
     ShardStatus,
 )
 
 __all__ = [
+    "CacheMode",
     "DecisionStatus",
     "Handover",
     "HashFunction",
@@ -65,6 +68,7 @@ __all__ = [
     "NodeStatus",
     "Partitioning",
     "PartitioningType",
+    "RuleStatus",
     "SettingsReply",
     "ShardStatus",
     "ShardsConfig",

@@ -73,6 +73,24 @@ class DecisionStatus(msgspec.Struct, frozen=True, rename="camel"):
     acted: bool = True
 
 
+class RuleStatus(msgspec.Struct, frozen=True, rename="camel"):
+    """A mitigation that is in force."""
+
+    cure: MitigationKind
+    what: str
+    """What the rule does, in one sentence."""
+    undone: str
+    """When the rule is undone, in words."""
+    key: str | None = None
+    """The key; for `scatter`, the prefix of the keys."""
+    shard: int | None = None
+    """The shard, for `readReplicas`."""
+    not_before: str | None = None
+    """The time until which the rule stays even if it is unnecessary; RFC 3339, UTC."""
+    forbidden_by: tuple[str, ...] = ()
+    """The names of the settings that forbid it now."""
+
+
 class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     """`GET /status` of a node. Role, term and leader are the directory's; only its leader reports the
     rest."""
@@ -89,6 +107,7 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     """The mode in which the mitigator runs."""
     decisions: tuple[DecisionStatus, ...] = ()
     """The latest 20, the newest last."""
+    rules: tuple[RuleStatus, ...] = ()
     not_ready_reason: str | None = None
     """Why this node is not ready; None when it is."""
     rejoining: bool = False

@@ -125,6 +125,7 @@ class ShardMember(MemberShell):
             self._node.maps,
             lambda: self._node.leads_directory,
             lambda: self._node.router.leader_of(DIRECTORY),
+            versions.get,
         ).actions
         self.proof = None if key is None else compute_admin_token(config.cluster, key)
         self._node.enable_hot_key_rules()

@@ -3,11 +3,14 @@
 from msgspec.structs import replace
 
 from faultlab import __version__
-from faultlab.contract.sharding import MoveStatus, NodeStatus, ShardsStatus, ShardStatus
+from faultlab.contract.sharding import MoveStatus, NodeStatus, RuleStatus, ShardsStatus, ShardStatus
 from faultlab.text import join_names
 
 from .availability import explain_unavailable
 from .directory.loads import LoadSamples
+from .directory.rebalancer import Rebalancer
+from .mitigator.policy import find_objections, list_rules_in_force
+from .mitigator.reverter import MIN_IDLE_S
 from .node import ShardNode
 from .placement.shard_map import DIRECTORY, ShardId, ShardMap
 
@@ -33,7 +36,7 @@ def explain_not_ready(node: ShardNode) -> str | None:
 def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> ShardsStatus:
     """Returns the document served at `/status`: the node's readiness and its role in the directory.
 
-    Once the node has a shard map, adds the shards, nodes, moves and hot keys.
+    Once the node has a shard map, adds the shards, nodes, moves, hot keys and rules.
     """
     directory = node.groups.get(DIRECTORY)
     current = node.maps.current
@@ -70,7 +73,28 @@ def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> S
         hot_keys=node.loads.find_hot_keys(now_s),
         mitigator=current.mitigation.mode,
         decisions=tuple(node.rebalancer.decisions),
+        rules=_build_rule_statuses(current, node.rebalancer),
     )
+
+
+def _build_rule_statuses(current: ShardMap, rebalancer: Rebalancer) -> tuple[RuleStatus, ...]:
+    """Returns the rules in force, and when each may be undone. Nothing in them varies with the load."""
+    statuses: list[RuleStatus] = []
+    for rule in list_rules_in_force(current):
+        objections = find_objections(current.mitigation, rule.mitigation, rule.key)
+        not_before = None
+        if rule.is_permanent:
+            undone = "never, because it decides where the keys are stored"
+        elif objections or rule.undo is None:
+            undone = "now"
+        else:
+            undone = f"once it has been unnecessary for {MIN_IDLE_S:.0f} s, and no node is hot"
+            not_before = rebalancer.get_earliest_revert(rule.undo)
+        key = None if rule.key is None else rule.key.decode("utf-8", "replace")
+        statuses.append(
+            RuleStatus(rule.mitigation, rule.description, undone, key, rule.shard, not_before, (*objections,))
+        )
+    return tuple(statuses)
 
 
 def _build_shard_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -> tuple[ShardStatus, ...]:

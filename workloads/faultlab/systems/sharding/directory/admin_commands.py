@@ -11,7 +11,10 @@ from faultlab.systems.raft.admin_commands import decode_body
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.directory.controller import Controller
 from faultlab.systems.sharding.directory.maps import MapCache
+from faultlab.systems.sharding.leases import LEASES_VERSION
+from faultlab.systems.sharding.mitigator.policy import list_forbidden_rules
 from faultlab.systems.sharding.placement.shard_map import ShardMap
+from faultlab.systems.sharding.versions import check_versions
 
 if TYPE_CHECKING:  # Not imported at run time, because aiohttp is slow to load.
     from faultlab.runtime.admin import Action
@@ -29,12 +32,17 @@ class AdminCommands:
         maps: MapCache,
         leads: Callable[[], bool],
         leader: Callable[[], str | None],
+        version_of: Callable[[str], int | None],
     ) -> None:
-        """`leads()` returns whether this node leads the directory, and `leader()` returns who does."""
+        """`leads()` returns whether this node leads the directory, and `leader()` returns who does.
+
+        `version_of(node)` returns the version that a node has announced (versions.py).
+        """
         self._controller = controller
         self._maps = maps
         self._leads = leads
         self._leader = leader
+        self._version_of = version_of
         self.actions: Mapping[str, Action] = {"/settings": self.handle_settings, "/moves": self.handle_moves}
 
     async def handle_settings(self, body: bytes) -> tuple[int, msgspec.Struct]:
@@ -45,9 +53,16 @@ class AdminCommands:
         desired = decode_body(body, StoreSettings)
         if not self._leads() or self._maps.current is None:
             return 409, SettingsReply(False, leader=self._leader())
+        if desired.mitigator.cache_mode not in (msgspec.UNSET, self._maps.current.mitigation.cache_mode):
+            # An older node could not decode a map with this field.
+            obstacle = check_versions(self._maps.current.nodes, self._version_of, LEASES_VERSION)
+            if obstacle is not None:
+                return 202, SettingsReply(False, f"all nodes to know `cacheMode`, but {obstacle}")
         await self._update_map(lambda old: changes.apply_settings(old, desired))
         current = self._maps.current
         waiting_for = changes.describe_waiting_for(current, desired)
+        if waiting_for is None and (forbidden := list_forbidden_rules(current)):
+            waiting_for = f"a forbidden rule to end: {forbidden[0].description}"
         return (202 if waiting_for else 200), SettingsReply(waiting_for is None, waiting_for)
 
     async def handle_moves(self, body: bytes) -> tuple[int, msgspec.Struct]:

@@ -1,11 +1,12 @@
 """Rebalances the store from the directory's leader, when nodes join or leave and for hot spots.
 
 The mitigator decides what to do about hot spots (mitigator/); this module records its decisions and, in mode
-"act", applies them.
+"act", applies them. Before anything else, it withdraws the rules that the settings forbid.
 """
 
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from datetime import UTC, datetime
 from functools import partial
 from typing import Protocol, TypeAlias
 
@@ -18,9 +19,16 @@ from faultlab.systems.sharding.directory.changes import ChangeRefused
 from faultlab.systems.sharding.directory.controller import OTHER_CHANGE, Controller
 from faultlab.systems.sharding.directory.loads import LoadSamples
 from faultlab.systems.sharding.events import EventEmitter
-from faultlab.systems.sharding.mitigator.contract import Decision, DropRule, HotSpot, NodeSample, SetRule
-from faultlab.systems.sharding.mitigator.formatting import format_key
-from faultlab.systems.sharding.placement.shard_map import Cached, Scattered, ShardMap
+from faultlab.systems.sharding.mitigator.contract import (
+    Action,
+    Decision,
+    DropRule,
+    HotSpot,
+    NodeSample,
+    SetRule,
+)
+from faultlab.systems.sharding.mitigator.policy import find_corrections
+from faultlab.systems.sharding.placement.shard_map import Scattered, ShardMap
 
 SpotKey: TypeAlias = tuple[HotSpotKind, str]
 """Identifies a hot spot by its kind and its label."""
@@ -44,12 +52,19 @@ _MITIGATION_PHRASES: dict[MitigationKind, str] = {
 class MitigatorProtocol(Protocol):
     """The part of `Mitigator` that the rebalancer uses."""
 
-    settings: Mitigation
     readers: int
 
     @property
     def hot_spots(self) -> tuple[HotSpot, ...]:
         """The current hot spots."""
+        ...
+
+    def configure(self, settings: Mitigation) -> None:
+        """Adopts the current settings."""
+        ...
+
+    def get_earliest_revert_s(self, undo: Action) -> float | None:
+        """Returns the time before which `undo` is not chosen; None if any time."""
         ...
 
     def evaluate(self, now_s: float, shard_map: ShardMap, samples: Sequence[NodeSample]) -> list[Decision]:
@@ -75,6 +90,8 @@ class Rebalancer:
         self._make_mitigator = make_mitigator
         self._mitigator: MitigatorProtocol | None = None
         self._next_evaluation_s = self._next_load_event_s = 0.0
+        self._wall_offset_s = 0.0
+        """Converts the mitigator's times to Unix time. It is measured once, so that the status is stable."""
         self.decisions: deque[DecisionStatus] = deque(maxlen=MAX_DECISIONS)
         """The latest decisions, newest last."""
 
@@ -83,12 +100,18 @@ class Rebalancer:
         self._mitigator = None
 
     def advance(self, now_s: float, current: ShardMap) -> None:
-        """Writes the next rebalancing steps for joining or leaving nodes, or else runs the mitigator if it is
-        due. Also emits the loads at intervals. The directory's leader calls this periodically.
+        """Corrects the rules that contradict the settings, or else writes the next steps for joining or
+        leaving nodes, or else runs the mitigator if it is due. Also emits the loads at intervals.
+
+        The directory's leader calls this periodically.
         """
         if now_s >= self._next_load_event_s:
             self._next_load_event_s = now_s + LOAD_EVENT_INTERVAL_S
             self._emit_loads(now_s, current)
+        corrections = list(find_corrections(current))
+        if corrections:
+            self._correct(current, corrections)
+            return
         planned = current
         if needs_rebalancing(current):
             planned = apply_rebalancing(current, self._loads.get_shard_rates(now_s) or None)
@@ -97,6 +120,13 @@ class Rebalancer:
         elif now_s >= self._next_evaluation_s:
             self._next_evaluation_s = now_s + INTERVAL_S
             self._evaluate(now_s, current)
+
+    def get_earliest_revert(self, undo: Action) -> str | None:
+        """Returns the time, in RFC 3339, before which the mitigator does not choose `undo`; None if any."""
+        at_s = None if self._mitigator is None else self._mitigator.get_earliest_revert_s(undo)
+        if at_s is None:
+            return None
+        return datetime.fromtimestamp(at_s + self._wall_offset_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
     def _emit_loads(self, now_s: float, current: ShardMap) -> None:
         """Emits LoadSeen with a column of the heat map and the busiest node, unless no load is known."""
@@ -119,18 +149,18 @@ class Rebalancer:
     def _evaluate(self, now_s: float, current: ShardMap) -> None:
         """Runs the mitigator, emits the changes of hot spots, and applies its decisions to the map.
 
-        The mode "observe" only records the decisions, and "off" discards the mitigator and its caches.
+        The mode "observe" only records the decisions, and "off" discards the mitigator.
         """
         settings = current.mitigation
         if settings.mode == "off":
             self._mitigator = None
-            self._drop_caches(current)
             return
         if self._mitigator is None:
             self._mitigator = self._make_mitigator(settings, current.readers)
+            self._wall_offset_s = self._emitter.clock.wall_ms() / 1000 - now_s
         # Keep the mitigator across settings changes: only it knows its past splits and actions.
         mitigator = self._mitigator
-        mitigator.settings = settings
+        mitigator.configure(settings)
         mitigator.readers = current.readers
         before = {(spot.kind, spot.label): spot for spot in mitigator.hot_spots}
         decisions = mitigator.evaluate(now_s, current, self._loads.get_recent(now_s))
@@ -154,17 +184,18 @@ class Rebalancer:
         if new is not current:
             self._controller.change(new, lambda changed: self._on_change_done(applied, changed))
 
-    def _drop_caches(self, current: ShardMap) -> None:
-        """Stops caching every cached key, since a store without a mitigator promises linearizable reads."""
+    def _correct(self, current: ShardMap, corrections: Sequence[Decision]) -> None:
+        """Applies the corrections in one write of the map. If that fails, the next call finds them again."""
         new = current
-        decisions = []
-        for rule in current.rules:
-            if isinstance(rule, Cached):
-                explanation = f"the mitigator is off, so {format_key(rule.key)} is no longer cached"
-                new = apply_action(new, DropRule(rule), explanation)
-                decisions.append(Decision(None, None, DropRule(rule), explanation))
-        if decisions:
-            self._controller.change(new, lambda changed: self._on_change_done(decisions, changed))
+        for correction in corrections:
+            assert correction.action is not None
+            new = apply_action(new, correction.action, correction.explanation)
+
+        def on_done(changed: bool) -> None:
+            if changed:
+                self._on_change_done(corrections, changed)
+
+        self._controller.change(new, on_done)
 
     def _emit_hot_spot_changes(
         self, now_s: float, before: Mapping[SpotKey, HotSpot], after: Mapping[SpotKey, HotSpot]
@@ -198,7 +229,7 @@ class Rebalancer:
     def _record_decision(self, decision: Decision, *, acted: bool, failure: str = "") -> None:
         """Emits an event for a decision, and adds it to the status. `failure` says why it was not applied."""
         description = f"{decision.explanation} ({failure})" if failure else decision.explanation
-        if decision.spot is None:
+        if decision.spot is None and decision.mitigation is None:
             kind = "CureEnded"
         elif acted:
             kind = "CureApplied"

@@ -9,6 +9,7 @@ load_snapshot.py     the samples of all nodes in one view
 pending_actions.py   actions that the samples do not show yet
 detect.py            finds the hot nodes, and the cause of their load
 strategies/          one module for each kind of mitigation
+policy.py            what the settings permit, of proposals and of the rules in force
 choice.py            chooses the proposal with the lowest cost for its relief
 rate_limiter.py      the budget of moves, cool-downs and back-offs
 reverter.py          finds mitigations that are no longer needed

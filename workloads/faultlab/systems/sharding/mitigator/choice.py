@@ -7,10 +7,12 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from faultlab.contract.sharding import Mitigation, MitigationKind
+from faultlab.text import join_names
 
 from . import formatting
-from .contract import HotSpot
+from .contract import HotSpot, SetRule, get_rule_key
 from .load_snapshot import LoadSnapshot
+from .policy import find_objections
 from .strategies import MITIGATIONS_BY_CAUSE, STRATEGIES, Proposal
 
 MAX_COST_PER_RELIEF = 50.0
@@ -37,6 +39,10 @@ class _Candidate(NamedTuple):
     proposal: Proposal
     relief: float
     """See `Choice.relief`."""
+    key: bytes | None
+    """The key or prefix of the rule that the proposal sets, if it sets one."""
+    objections: dict[str, str]
+    """The settings that forbid the proposal (policy.py)."""
 
     @property
     def cost_per_relief(self) -> float:
@@ -60,13 +66,13 @@ def choose_mitigation(
 ) -> Choice | None:
     """Returns the allowed proposal with the lowest cost for its relief, or None if nothing helps enough.
 
-    A proposal is allowed if `settings.allow` lists its mitigation and `is_allowed` accepts it.
+    A proposal is allowed if the settings permit it and `is_allowed` accepts it.
     """
     for tier in MITIGATIONS_BY_CAUSE[spot.kind]:
         candidates = [
             candidate
             for candidate in _find_candidates(spot, snapshot, settings, tier)
-            if candidate.proposal.mitigation in settings.allow and is_allowed(candidate.proposal)
+            if not candidate.objections and is_allowed(candidate.proposal)
         ]
         if not candidates:
             continue
@@ -81,27 +87,30 @@ def choose_mitigation(
     return None
 
 
-def explain_no_action(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -> str:
-    """Returns a sentence that says why a hot spot is not mitigated, naming what the settings rule out."""
-    mitigations = list(chain.from_iterable(MITIGATIONS_BY_CAUSE[spot.kind]))
+def explain_refusal(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -> str | None:
+    """Returns a sentence that names the mitigations that would help, their keys, and the settings that forbid
+    them. Returns None if the settings rule out nothing that would help.
+    """
+    mitigations = chain.from_iterable(MITIGATIONS_BY_CAUSE[spot.kind])
+    clauses: dict[MitigationKind, str] = {}
+    for candidate in _find_candidates(spot, snapshot, settings, mitigations):
+        if candidate.objections:
+            mitigation = candidate.proposal.mitigation
+            target = "" if candidate.key is None else f" for {formatting.format_key(candidate.key)}"
+            reasons = join_names(candidate.objections.values())
+            # A strategy proposes the hottest key first.
+            clauses.setdefault(mitigation, f"`{mitigation}`{target} would help, but {reasons}")
+    return "; ".join([_describe_problem(spot), *clauses.values()]) if clauses else None
 
-    def find_helpful(assumed: Mitigation) -> set[MitigationKind]:
-        return {
-            candidate.proposal.mitigation
-            for candidate in _find_candidates(spot, snapshot, assumed, mitigations)
-        }
 
-    allowed = find_helpful(settings) & set(settings.allow)
-    # Every key begins with "", so these settings permit caching and sub-sharding for all keys.
-    unrestricted = replace(settings, linearizable_keys=(), sub_shardable_keys=("",))
-    forbidden = find_helpful(unrestricted) - allowed
-    problem = describe_heat(spot)
-    if spot.kind != "node":
-        problem += f" because of {spot.label}"
-    if forbidden:
-        names = " or ".join(f"`{mitigation}`" for mitigation in sorted(forbidden))
-        return f"{problem}; {names} would help, but the settings forbid it here"
-    return f"{problem}, and nothing that could be done now would help enough"
+def explain_no_action(spot: HotSpot) -> str:
+    """Returns a sentence for a hot spot that no mitigation would relieve."""
+    return f"{_describe_problem(spot)}, and nothing that could be done now would help enough"
+
+
+def _describe_problem(spot: HotSpot) -> str:
+    """Returns a clause with the node's heat, and with its cause unless that is the overall load."""
+    return describe_heat(spot) + ("" if spot.kind == "node" else f" because of {spot.label}")
 
 
 def _explain_rejection(rejected: _Candidate, best: _Candidate) -> str:
@@ -120,11 +129,16 @@ def _find_candidates(
 ) -> list[_Candidate]:
     """Collects the proposals for the given kinds of mitigation, and returns those worth their cost."""
     heat = snapshot.expected_heat(spot.node)
+    # The mode "observe" reports what the mode "act" would do.
+    settings = replace(settings, mode="act")
     candidates: list[_Candidate] = []
     for mitigation in mitigations:
         min_relief = 0.0 if mitigation == "move" else MIN_SHARE_OF_EXCESS * (heat - settings.cool_at)
         for proposal in STRATEGIES[mitigation](spot, snapshot, settings):
             relief = heat - max(snapshot.max_heat_after(spot.node, proposal.shift), settings.cool_at)
             if relief >= max(min_relief, proposal.cost / MAX_COST_PER_RELIEF):
-                candidates.append(_Candidate(proposal, relief))
+                key = get_rule_key(proposal.action.rule) if isinstance(proposal.action, SetRule) else None
+                candidates.append(
+                    _Candidate(proposal, relief, key, find_objections(settings, mitigation, key))
+                )
     return candidates

@@ -13,7 +13,7 @@ import msgspec
 
 from faultlab.contract.sharding import HotSpotKind, MitigationKind
 
-from ..placement.shard_map import KeyRule, ShardId
+from ..placement.shard_map import KeyRule, Scattered, ShardId
 
 
 class KeySample(msgspec.Struct, frozen=True, array_like=True):
@@ -119,6 +119,11 @@ class DropRule(NamedTuple):
 Action: TypeAlias = TransferLeadership | MoveShard | SplitShard | MergeShard | SetReaders | SetRule | DropRule
 
 
+def get_rule_key(rule: KeyRule) -> bytes:
+    """Returns the prefix of a `Scattered` rule, or the key of any other rule."""
+    return rule.prefix if isinstance(rule, Scattered) else rule.key
+
+
 class HotSpot(NamedTuple):
     """A detected hot spot and its cause."""
 
@@ -139,7 +144,7 @@ class Decision(NamedTuple):
     """An action that the mitigator has chosen, or its finding that no action would help."""
 
     spot: HotSpot | None
-    """The hot spot to relieve; None if the action reverts a mitigation that is no longer needed."""
+    """The hot spot to relieve; None if the action reverts or corrects an earlier mitigation."""
     mitigation: MitigationKind | None
     """The kind of mitigation; None for a revert, and if nothing that is allowed would help."""
     action: Action | None

@@ -16,7 +16,8 @@ leader calls `Mitigator.evaluate`, which takes these steps:
 5. Revert. While no node is hot, undo a mitigation that is no longer needed (reverter.py).
 
 Each call decides at most one action. The mitigator only returns decisions: the caller applies them if the
-setting `mode` is "act", and merely reports them if it is "observe".
+setting `mode` is "act", and merely reports them if it is "observe". The caller also withdraws the rules that
+new settings forbid (policy.py).
 """
 
 from collections.abc import Iterable
@@ -25,7 +26,7 @@ from dataclasses import dataclass, field
 from faultlab.contract.sharding import Mitigation, MitigationKind
 
 from ..placement.shard_map import ShardMap
-from .choice import choose_mitigation, explain_no_action
+from .choice import choose_mitigation, explain_no_action, explain_refusal
 from .contract import Action, Decision, HotSpot, MoveShard, NodeSample, SetReaders, TransferLeadership
 from .detect import diagnose, find_hot_spots
 from .load_snapshot import LoadSnapshot
@@ -73,7 +74,7 @@ class _HotNode:
 class Mitigator:
     """Decides how to mitigate the hot spots of one store.
 
-    The caller may change `settings` and `readers` at any time. A typical loop:
+    The caller may call `configure` and change `readers` at any time. A typical loop:
 
         mitigator = Mitigator(Mitigation(mode="act"))
         while True:
@@ -101,6 +102,20 @@ class Mitigator:
     def hot_spots(self) -> tuple[HotSpot, ...]:
         """The current hot spots, hottest first. Each has its current heat and the cause first detected."""
         return tuple(hot.first_spot._replace(heat=hot.spot.heat) for hot in self._sort_hottest_first())
+
+    def configure(self, settings: Mitigation) -> None:
+        """Adopts the settings. If they are new, each hot spot that remains unmitigated is explained again."""
+        if settings == self.settings:
+            return
+        self.settings = settings
+        for hot in self._hot_nodes.values():
+            hot.no_action_reported_s = None
+            # An action that the new settings withdraw must not count as one that did not help.
+            hot.expected_relief = 0.0
+
+    def get_earliest_revert_s(self, undo: Action) -> float | None:
+        """Returns the time before which `undo` is not chosen, even if the load has gone; None if any time."""
+        return self._rate_limiter.get_reversal_end_s(undo)
 
     def evaluate(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> list[Decision]:
         """Returns the decisions to take now, given the latest sample of every live node.
@@ -216,25 +231,27 @@ class Mitigator:
     def _report_no_action(self, now_s: float, snapshot: LoadSnapshot, hot: _HotNode) -> Decision | None:
         """Returns a decision that explains why nothing helps the node; None if no such report is due.
 
-        A report is due after a delay and then at intervals, while the node is hot, has no pending actions,
-        and the budget of moves is not used up.
+        A report is due after a delay and then at intervals, while the node is hot. Unless a setting is in the
+        way, it also waits for pending actions and for the budget of moves, since these may still help.
         """
         settings = self.settings
         if hot.no_action_since_s is None:
             hot.no_action_since_s = now_s
         if now_s - hot.no_action_since_s < NO_ACTION_NOTICE_DELAY_S:
             return None
-        if hot.spot.heat < settings.hot_at or hot.actions:
-            return None  # The node is only warm by now, or earlier actions may still help.
+        if hot.spot.heat < settings.hot_at:
+            return None  # The node is only warm by now.
         if (
             hot.no_action_reported_s is not None
             and now_s - hot.no_action_reported_s < NO_ACTION_NOTICE_INTERVAL_S
         ):
             return None
-        if not self._rate_limiter.has_moves_left(now_s, settings.moves_per_minute):
-            return None  # A move may become possible when the budget allows it again.
+        refusal = explain_refusal(hot.spot, snapshot, settings)
+        has_moves_left = self._rate_limiter.has_moves_left(now_s, settings.moves_per_minute)
+        if refusal is None and (hot.actions or not has_moves_left):
+            return None
         hot.no_action_reported_s = now_s
-        return Decision(hot.spot, None, None, explain_no_action(hot.spot, snapshot, settings))
+        return Decision(hot.spot, None, None, refusal or explain_no_action(hot.spot))
 
     def _revert(self, now_s: float, snapshot: LoadSnapshot) -> list[Decision]:
         """Returns at most one decision that undoes an old mitigation which is no longer needed, and records

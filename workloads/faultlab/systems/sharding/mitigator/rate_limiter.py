@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from faultlab.contract.sharding import MitigationKind
 
-from ..placement.shard_map import KeyRule, Scattered, ShardId, SubSharded
+from ..placement.shard_map import ShardId, SubSharded
 from .contract import (
     Action,
     DropRule,
@@ -23,6 +23,7 @@ from .contract import (
     SetRule,
     SplitShard,
     TransferLeadership,
+    get_rule_key,
 )
 
 REVERSAL_WINDOW_S = 300.0
@@ -72,8 +73,13 @@ class RateLimiter:
 
     def is_reversal(self, action: Action, now_s: float) -> bool:
         """Returns whether the action would undo an action from the last `REVERSAL_WINDOW_S`."""
+        end_s = self.get_reversal_end_s(action)
+        return end_s is not None and now_s < end_s
+
+    def get_reversal_end_s(self, action: Action) -> float | None:
+        """Returns until when the action counts as a reversal; None if it undoes no remembered action."""
         done_s = self._action_times_by_inverse.get(_identify(action))
-        return done_s is not None and now_s - done_s < REVERSAL_WINDOW_S
+        return None if done_s is None else done_s + REVERSAL_WINDOW_S
 
     def record_action(self, action: Action, now_s: float, previous: str | int | None) -> None:
         """Records an action that the mitigator has chosen.
@@ -130,7 +136,7 @@ def _identify(action: Action) -> Hashable:
         case SetReaders(shard, readers):
             return "readers", shard, readers
         case SetRule(rule) | DropRule(rule):
-            return type(rule), _get_rule_key(rule), _ends_rule(action)
+            return type(rule), get_rule_key(rule), _ends_rule(action)
     raise AssertionError(f"no name for {action}")
 
 
@@ -146,13 +152,8 @@ def _identify_inverse(action: Action, previous: str | int | None) -> Hashable:
         case SetReaders(shard, _):
             return "readers", shard, previous
         case SetRule(rule) | DropRule(rule):
-            return type(rule), _get_rule_key(rule), not _ends_rule(action)
+            return type(rule), get_rule_key(rule), not _ends_rule(action)
     raise AssertionError(f"no action undoes {action}")
-
-
-def _get_rule_key(rule: KeyRule) -> bytes:
-    """Returns the prefix of a `Scattered` rule, or the key of any other rule."""
-    return rule.prefix if isinstance(rule, Scattered) else rule.key
 
 
 def _ends_rule(action: SetRule | DropRule) -> bool:

@@ -21,11 +21,13 @@ from faultlab.systems.sharding.mitigator.contract import (
     TransferLeadership,
 )
 from faultlab.systems.sharding.placement.partition import make_initial_map
-from faultlab.systems.sharding.placement.shard_map import Cached, SubSharded
 
 
 class FindsAHotNode:
     hot_spots = ()
+
+    def configure(self, _settings):
+        pass
 
     def evaluate(self, *_):
         spot = HotSpot("node", "b", 2.0, "b")
@@ -61,24 +63,3 @@ def test_a_load_sample_has_refusals_capacities_hot_keys_and_the_mode():
     ((_, sample),) = with_facts(emitter.events, LoadSample)
     assert (sample.refused, sample.hot_keys, sample.mitigator) == ({"b": 25.0}, {"star": 0.6}, "off")
     assert sample.capacities == dict.fromkeys("abc", 40.0)
-
-
-def test_switching_the_mitigator_off_drops_its_caches_and_keeps_what_placed_data():
-    nodes = tuple(NodeSettings(PeerAddress(name, name)) for name in "abc")
-    counter = SubSharded(b"hits", 4)
-    rules = (Cached(b"star", 500), counter, Cached(b"moon", 500))
-    maps = [replace(make_initial_map(Partitioning(), 3, 3, nodes), rules=rules)]
-
-    def change(new, done):
-        maps.append(new)
-        done(True)
-
-    emitter = EventEmitter("a", SystemClock(), "first")
-    rebalancer = Rebalancer(
-        SimpleNamespace(change=change), LoadSamples(), emitter, lambda *_: FindsAHotNode()
-    )
-    for now_s in (1.0, 2.0):
-        rebalancer.advance(now_s, maps[-1])
-
-    assert [shard_map.rules for shard_map in maps] == [rules, (counter,)]
-    assert [decision.acted for decision in rebalancer.decisions] == [True, True]

@@ -73,7 +73,7 @@ def test_reads_of_a_celebrity_are_answered_by_all():
     assert mitigations(store) == ["cache"]
     what = store.decisions[0][1].explanation
     assert "times the mean; " in what
-    assert_mentions(what, "reads of user:000007", "any node", "cache", "500 ms")
+    assert_mentions(what, "reads of user:000007", "any node", "cache", "invalidates")
 
 
 def test_writes_of_a_counter_go_to_several_sub_shards_where_that_is_allowed():
@@ -83,9 +83,38 @@ def test_writes_of_a_counter_go_to_several_sub_shards_where_that_is_allowed():
     assert mitigations(store)[0] == "subShard"
     assert store.max_to_mean() <= 1.25
     assert store.share_served() > 0.95
-    forbidden = SimulatedStore(make_map(CAPACITIES), draw, rate=1_000).run(20)
-    assert {*mitigations(forbidden)} == {"move", None}
-    assert_mentions(forbidden.decisions[-1][1].explanation, "key hits", "`subShard`", "but")
+
+
+def refusals(store):
+    return [decision.explanation for _, decision in store.decisions if decision.action is None]
+
+
+def configure(store, **changes):
+    store.settings = replace(store.settings, **changes)
+    store.mitigator.configure(store.settings)
+
+
+@pytest.mark.parametrize("mode", ["act", "observe"])
+def test_a_refusal_does_not_wait_for_a_budget_of_no_moves(mode):
+    settings = Mitigation(mode, allow=("move", "cache"), moves_per_minute=0, linearizable_keys=("user:",))
+    store = SimulatedStore(make_map(CAPACITIES), celebrity(0.5), rate=600, settings=settings).run(15)
+    (refusal,) = refusals(store)
+    assert_mentions(refusal, "`cache` for user:000007", "`linearizableKeys`", "`movesPerMinute`")
+    assert "`mode`" not in refusal
+
+
+def test_a_rule_that_was_withdrawn_before_it_could_help_returns_as_soon_as_it_is_permitted():
+    store = SimulatedStore(
+        make_map(CAPACITIES), celebrity(0.7), rate=600, settings=replace(ACT, allow=("cache",))
+    )
+    while not store.map.rules:
+        assert store.run(0.5).now_s < 20
+    store.run(0.5)
+    configure(store, linearizable_keys=("user:",))
+    store.use(replace(store.map, rules=()))
+    assert store.run(10).map.rules == ()
+    configure(store, linearizable_keys=())
+    assert store.run(1).map.rules == (Cached(b"user:000007", 500),)
 
 
 def test_new_keys_in_order_are_scattered():

@@ -1,6 +1,8 @@
+import pytest
 from msgspec.structs import replace
 
 from faultlab.contract.sharding import Mitigation
+from faultlab.systems.sharding.mitigator.choice import choose_mitigation, explain_refusal
 from faultlab.systems.sharding.mitigator.contract import (
     MoveShard,
     SetReaders,
@@ -13,6 +15,7 @@ from faultlab.systems.sharding.mitigator.strategies import STRATEGIES
 from faultlab.systems.sharding.mitigator.strategies.contract import MAX_RULES
 from faultlab.systems.sharding.placement.shard_map import MAX_GROUPS, Cached, Scattered, Shard, SubSharded
 
+from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.sharding.mitigator.samples import load_snapshot, shard_map
 
 CELEBRITY = {1: {"reads": 600, "writes": 100, "hot": {b"user:7": (500, 50), b"hits": (0, 40)}}}
@@ -27,15 +30,43 @@ def proposals(mitigation, loads, settings=None, node="demo-0", **changes):
 def test_a_hot_key_is_cached_and_its_reads_go_to_all_nodes():
     (proposal,) = proposals("cache", CELEBRITY, Mitigation(stale_reads_ms=200))
     assert proposal.action == SetRule(Cached(b"user:7", 200))
-    assert proposal.shift == {"demo-0": -375, "demo-1": 125, "demo-2": 125, "demo-3": 125}
+    assert proposal.shift == {"demo-0": -210, "demo-1": 70, "demo-2": 70, "demo-3": 70}
 
 
-def test_keys_that_must_be_linearizable_are_neither_cached_nor_read_from_followers():
-    strict = Mitigation(linearizable_keys=("user:",))
-    assert proposals("cache", CELEBRITY, strict) == []
-    freely, strictly = (proposals("readReplicas", CELEBRITY, policy)[0] for policy in (None, strict))
-    assert freely.shift["demo-0"] == -300
-    assert strictly.shift["demo-0"] == -50
+def test_a_key_whose_writes_keep_emptying_the_caches_is_not_cached():
+    loads = {1: {"reads": 500, "writes": 100, "hot": {b"user:7": (500, 100)}}}
+    assert proposals("cache", loads) == []
+    assert proposals("cache", loads, Mitigation(cache_mode="ttl"))
+
+
+@pytest.mark.parametrize(
+    "rule", [SubSharded(b"user:7", 4, written=False), Scattered(b"user:", b"user:5", 16)]
+)
+def test_a_key_that_is_stored_under_other_names_is_not_cached(rule):
+    assert proposals("cache", CELEBRITY, rules=(rule,)) == []
+
+
+def test_a_refusal_names_a_stale_reads_of_zero():
+    view = load_snapshot(CELEBRITY)
+    refusal = explain_refusal(diagnose(view, "demo-0"), view, Mitigation("act", stale_reads_ms=0))
+    assert_mentions(refusal, "`cache` for user:7", "`staleReads`")
+
+
+def chosen(loads, **settings):
+    view = load_snapshot(loads)
+    choice = choose_mitigation(diagnose(view, "demo-0"), view, Mitigation("act", **settings), lambda _: True)
+    return choice and choice.proposal.action
+
+
+def test_a_key_that_must_be_linearizable_is_not_cached_but_followers_may_read_it():
+    loads = {1: {"reads": 900, "hot": {b"user:7": (900, 0)}}}
+    assert chosen(loads) == SetRule(Cached(b"user:7", 500))
+    assert isinstance(chosen(loads, linearizable_keys=("user:",)), SetReaders)
+
+
+def test_the_next_key_is_cached_if_the_hottest_may_not_be():
+    loads = {1: {"reads": 900, "hot": {b"user:7": (500, 0), b"news": (400, 0)}}}
+    assert chosen(loads, allow=("cache",), linearizable_keys=("user:",)) == SetRule(Cached(b"news", 500))
 
 
 def test_a_key_is_cached_once():

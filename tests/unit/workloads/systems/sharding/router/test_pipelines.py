@@ -2,7 +2,9 @@
 
 import hiredis
 import pytest
+from msgspec.structs import replace
 
+from faultlab.contract.sharding import Mitigation
 from faultlab.runtime.resp.connection import RespConnection
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.placement.shard_map import SubSharded
@@ -105,7 +107,8 @@ def test_each_node_lists_the_keys_that_it_leads(split_counter):
     world = World(shards=3)
     keys = [b"user:%d" % number for number in range(20)]
     if split_counter:
-        world.order(lambda old: changes.set_rule(old, SubSharded(keys[0], 4)))
+        settings = Mitigation("act", allow=("subShard",), hot_at=100.0, sub_shardable_keys=("",))
+        world.order(lambda old: changes.set_rule(replace(old, mitigation=settings), SubSharded(keys[0], 4)))
         rest(world, 0.5)
     for key in keys + keys[:1] * 20:
         world.ask("INCR", key)

@@ -3,6 +3,7 @@
 from collections import Counter
 
 import pytest
+from msgspec.structs import replace
 
 from faultlab.systems.sharding.directory import changes
 
@@ -15,7 +16,7 @@ def world():
 
 
 def readers(world, number):
-    world.order(lambda old: changes.set_readers(old, old.shards, number))
+    world.order(lambda old: changes.set_readers(replace(old, readers=number), old.shards, number))
     world.wait(lambda: len({node.maps.version for node in world.nodes.values()}) == 1)
 
 

@@ -8,7 +8,8 @@ from ...placement.shard_map import Cached
 from .. import formatting
 from ..contract import HotSpot, SetRule
 from ..load_snapshot import LoadSnapshot
-from .contract import MAX_RULES, Proposal, has_any_prefix
+from ..policy import is_cacheable
+from .contract import MAX_RULES, Proposal
 
 CACHE_COST = 3
 MIN_HIT_RATIO = 0.5
@@ -20,10 +21,10 @@ def estimate_cache_hits(reads: float, writes: float, nodes: int, settings: Mitig
     Each node turns to the key's shard once in a lease. A write empties every cache, or with a time to live
     only that of its own node.
     """
-    if not settings.stale_reads_ms:
-        return 0.0
+    # A `staleReads` of 0 forbids the cache, and the refusal is reported only if a cache would help.
+    refreshes = nodes * 1000 / settings.stale_reads_ms if settings.stale_reads_ms else 0.0
     emptied = 1 if settings.cache_mode == "ttl" else nodes
-    hits = reads - writes * emptied - nodes * 1000 / settings.stale_reads_ms
+    hits = reads - writes * emptied - refreshes
     return hits if hits >= MIN_HIT_RATIO * reads else 0.0
 
 
@@ -35,9 +36,9 @@ def propose_cache(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -
         condition = f"that is at most {settings.stale_reads_ms} ms old"
     else:
         condition = "that every write invalidates first"
-    for hot in snapshot.get_node_hot_keys(spot.node):
+    for hot in sorted(snapshot.get_node_hot_keys(spot.node), key=lambda key: -key.reads):
         hits = estimate_cache_hits(hot.reads, hot.writes, len(snapshot.measured), settings)
-        if hits and not has_any_prefix(hot.key, settings.linearizable_keys):
+        if hits and is_cacheable(hot.key, snapshot.rules):
             share = formatting.format_share(hot.reads / snapshot.measured[spot.node])
             yield Proposal(
                 mitigation="cache",

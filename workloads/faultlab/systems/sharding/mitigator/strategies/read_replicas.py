@@ -9,27 +9,21 @@ from ...placement.shard_map import ShardId
 from .. import formatting
 from ..contract import HotSpot, SetReaders
 from ..load_snapshot import LoadSnapshot
-from .contract import Proposal, has_any_prefix
+from .contract import Proposal
 
 READ_REPLICAS_COST = 4
 
 
-def propose_read_replicas(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -> Iterator[Proposal]:
+def propose_read_replicas(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation) -> Iterator[Proposal]:
     """Proposes each higher number of read replicas for the node's most-read shard, or for the hot key's
     shard.
-
-    Reads of keys that must be linearizable stay with the leader.
     """
     movable_reads: dict[ShardId, float] = {}
     for sample in snapshot.get_available_shards(spot.node):
         if spot.kind == "key" and sample.shard != spot.shard:
             continue
-        unaffected_reads = sum(
-            key.reads
-            for key in sample.hot
-            if key.key in snapshot.cached_keys or has_any_prefix(key.key, settings.linearizable_keys)
-        )
-        movable_reads[sample.shard] = sample.reads - unaffected_reads
+        cached_reads = sum(key.reads for key in sample.hot if key.key in snapshot.cached_keys)
+        movable_reads[sample.shard] = sample.reads - cached_reads
     if not movable_reads:
         return
     shard = max(movable_reads, key=lambda shard_id: movable_reads[shard_id])
