@@ -29,7 +29,7 @@ from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.merge_patch import apply_merge_patch
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
 from faultlab_operator.runs.resource_usage import USAGE_FILE
-from faultlab_operator.runs.scenario_spec import RecordedSpec, read_spec
+from faultlab_operator.runs.scenario_spec import RecordedSpec, add_cache_mode, read_spec
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile
 
@@ -382,6 +382,7 @@ def read_record(directory: Path) -> RunRecord:
         ) from error
     except msgspec.DecodeError as error:
         raise RecordError(f"{path}: not the record of a run: {error}") from error
+    add_cache_mode(record.spec)
     if record.early_end is None:
         return msgspec.structs.replace(record, early_end=infer_early_end(record.reasons, record.faults))
     return record

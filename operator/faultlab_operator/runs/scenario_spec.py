@@ -117,6 +117,7 @@ class _Fault(msgspec.Struct, frozen=True):
 
 class ChangeEntry(msgspec.Struct, frozen=True):
     at: str = "0s"
+    spec: _Spec = {}
 
 
 class TimelineEntry(msgspec.Struct, frozen=True):
@@ -191,6 +192,23 @@ def read_spec(spec: Mapping[str, Any]) -> RecordedSpec:
     Raises msgspec.ValidationError if a field has the wrong type.
     """
     return msgspec.convert(_drop_nulls(spec), RecordedSpec)
+
+
+def add_cache_mode(spec: Mapping[str, Any]) -> None:
+    """Upgrades, in place, the spec of a run from before `mitigator.cacheMode`, when every cache was stale.
+
+    Such a run is recognized by the field's absence, because a record has its systems' defaults.
+    """
+    mitigators = [
+        mitigator
+        for entry in (*(spec.get("systems") or ()), *(spec.get("changes") or ()))
+        if isinstance(mitigator := (entry.get("spec") or {}).get("mitigator"), dict)
+    ]
+    if any("cacheMode" in mitigator for mitigator in mitigators):
+        return
+    for mitigator in mitigators:
+        if mitigator.get("mode") == "act":
+            mitigator["cacheMode"] = "ttl"
 
 
 def read_expect_entry(entry: Mapping[str, Any]) -> ExpectEntry:

@@ -168,12 +168,16 @@ spec:
                   help is not repeated for at least a minute. Unneeded mitigations are removed after a
                   minute, but a
 
-                  decision is rarely reversed within five.'
+                  decision is rarely reversed within five. A cached key, a split counter or an extra read
+                  replica is
+
+                  withdrawn within seconds once these settings forbid it. Moves, splits and scattered
+                  keys stay.'
                 properties:
                   mode:
                     default: 'off'
-                    description: '"off" (in quotes; the default): no detection, and no key stays cached.
-                      observe: reports what it would do. act: applies the mitigations.'
+                    description: '"off" (in quotes; the default): no detection. observe: reports what
+                      it would do. act: applies the mitigations; the other two modes withdraw them.'
                     enum:
                     - 'off'
                     - observe
@@ -221,9 +225,19 @@ spec:
                     minimum: 0
                     type: integer
                     format: int64
+                  cacheMode:
+                    default: lease
+                    description: 'lease: a cached key stays linearizable, because a write waits until
+                      no node may answer with the old value. ttl: writes do not wait, and an answer may
+                      be staleReads old, but a connection reads its own writes.'
+                    enum:
+                    - lease
+                    - ttl
+                    type: string
                   staleReads:
                     default: 500ms
-                    description: The maximum age of a cached answer.
+                    description: With cacheMode ttl, the maximum age of a cached answer. With lease, the
+                      longest lease, which never exceeds 1 s. With 0s, no key is cached.
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
@@ -231,7 +245,7 @@ spec:
                       rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
                   linearizableKeys:
                     default: []
-                    description: Prefixes of keys that are never cached.
+                    description: Prefixes of keys that are never cached, in either cacheMode.
                     items:
                       maxLength: 256
                       minLength: 1
@@ -263,6 +277,7 @@ spec:
                   hotAt: 1.25
                   coolAt: 1.1
                   movesPerMinute: 20
+                  cacheMode: lease
                   staleReads: 500ms
                   linearizableKeys: []
                   subShardableKeys: []
@@ -378,11 +393,13 @@ spec:
                     - serveAnything
                     - reopenUnasked
                     - partsWithoutNumbers
+                    - ignoreRecall
                     type: string
-                    description: 'Disables one safety rule of shard moves. finishBeforeClose: the new
-                      nodes take keys over while the old ones still serve them. serveAnything: nodes do
-                      not check key ownership. reopenUnasked: a source that gets no answer serves the
-                      keys again. partsWithoutNumbers: copied keys are accepted out of order.'
+                    description: 'Disables one safety rule of moves or leases. finishBeforeClose: the
+                      new nodes take keys over while the old ones still serve them. serveAnything: nodes
+                      do not check key ownership. reopenUnasked: a source that gets no answer serves the
+                      keys again. partsWithoutNumbers: copied keys are accepted out of order. ignoreRecall:
+                      a node confirms that it has given up a lease, and keeps its cached copy.'
                 type: object
             type: object
             x-kubernetes-validations:
@@ -423,6 +440,7 @@ spec:
                 hotAt: 1.25
                 coolAt: 1.1
                 movesPerMinute: 20
+                cacheMode: lease
                 staleReads: 500ms
                 linearizableKeys: []
                 subShardableKeys: []
@@ -718,6 +736,53 @@ spec:
                   - acted
                   type: object
                 maxItems: 20
+                type: array
+              rulesInForce:
+                default: []
+                description: The mitigations that are in force.
+                items:
+                  description: A cached key, a split counter, a shard with extra read replicas, or scattered
+                    keys.
+                  properties:
+                    cure:
+                      description: cache, subShard, readReplicas or scatter.
+                      maxLength: 32
+                      type: string
+                    key:
+                      maxLength: 128
+                      type: string
+                      description: The key; for scatter, the prefix of the keys.
+                    shard:
+                      minimum: 0
+                      type: integer
+                      description: The shard, for readReplicas.
+                      format: int64
+                    what:
+                      description: What the rule does, in one sentence.
+                      maxLength: 1024
+                      type: string
+                    undone:
+                      description: When it is undone.
+                      maxLength: 1024
+                      type: string
+                    notBefore:
+                      maxLength: 40
+                      type: string
+                      description: Until then it stays even if it is unnecessary, unless a setting forbids
+                        it.
+                    forbiddenBy:
+                      items:
+                        maxLength: 32
+                        type: string
+                      maxItems: 8
+                      type: array
+                      description: The fields of spec.mitigator that forbid it now.
+                  required:
+                  - cure
+                  - what
+                  - undone
+                  type: object
+                maxItems: 128
                 type: array
             type: object
         x-kubernetes-validations:

@@ -20,7 +20,7 @@ from faultlab_operator.resources.base import (
 from faultlab_operator.systems.sharding.spec import MAX_NODES, ShardedStoreSpec
 
 MAX_LISTED: Final = 128
-"""The most shards or moves in a status, which is more than a store can have."""
+"""The most shards, moves or rules in a status, which is more than a store can have."""
 MAX_HOT_KEYS: Final = 10
 MAX_DECISIONS: Final = 20
 MAX_KEY_LENGTH: Final = 128
@@ -88,6 +88,25 @@ class Decision(Model):
     acted: bool = Field(description="Whether it was applied.")
 
 
+class RuleInForce(Model):
+    """A cached key, a split counter, a shard with extra read replicas, or scattered keys."""
+
+    cure: str = Field(max_length=32, description="cache, subShard, readReplicas or scatter.")
+    key: str | None = Field(
+        default=None, max_length=MAX_KEY_LENGTH, description="The key; for scatter, the prefix of the keys."
+    )
+    shard: int | None = Field(default=None, ge=0, description="The shard, for readReplicas.")
+    what: Text = Field(description="What the rule does, in one sentence.")
+    undone: Text = Field(description="When it is undone.")
+    not_before: Time | None = Field(
+        default=None,
+        description="Until then it stays even if it is unnecessary, unless a setting forbids it.",
+    )
+    forbidden_by: list[Annotated[str, Field(max_length=32)]] | None = Field(
+        default=None, max_length=8, description="The fields of spec.mitigator that forbid it now."
+    )
+
+
 class ShardedStoreStatus(Status):
     """The observed state of the store. Most of it is reported by the directory's leader."""
 
@@ -125,6 +144,9 @@ class ShardedStoreStatus(Status):
         default_factory=list,
         max_length=MAX_DECISIONS,
         description="The most recent decisions, oldest first.",
+    )
+    rules_in_force: list[RuleInForce] = Field(
+        default_factory=list, max_length=MAX_LISTED, description="The mitigations that are in force."
     )
 
 

@@ -64,6 +64,7 @@ def build_store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
             stale_reads_ms=round(mitigator.stale_reads.ms),
             linearizable_keys=tuple(mitigator.linearizable_keys),
             sub_shardable_keys=tuple(mitigator.sub_shardable_keys),
+            cache_mode=msgspec.UNSET if mitigator.cache_mode == "lease" else mitigator.cache_mode,
         ),
         read_replicas=spec.read_replicas,
     )
@@ -106,11 +107,12 @@ def get_node_count(manifest: Mapping[str, Any]) -> int:
 def find_weak_reads_setting(spec: Mapping[str, Any]) -> str:
     """Returns the setting in a raw spec that allows stale reads, or "" if reads must not be stale.
 
-    Only the cache does. Followers that answer reads first get a read index from the leader.
+    Only the cache with a time to live does. Followers that answer reads first get a read index.
     """
     mitigator = spec.get("mitigator") or {}
     caches = "cache" in (mitigator.get("allow") or Mitigation().allow)
-    return "mitigator.allow: [cache]" if caches and mitigator.get("mode") == "act" else ""
+    is_stale = caches and mitigator.get("mode") == "act" and mitigator.get("cacheMode") == "ttl"
+    return "mitigator.cacheMode: ttl" if is_stale else ""
 
 
 def find_shared_by_loads(spec: Mapping[str, Any]) -> str:

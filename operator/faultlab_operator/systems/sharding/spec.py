@@ -5,6 +5,7 @@ from typing import Annotated, ClassVar, Final, Literal, get_args
 from pydantic import Field
 
 from faultlab.contract.sharding import (
+    CacheMode,
     HashFunction,
     Mitigation,
     MitigationKind,
@@ -128,12 +129,13 @@ class Capacity(Model):
 class Mitigator(Model):
     """Hot spot mitigation. To avoid flapping, a moved shard stays for 15 s, and a mitigation that did not
     help is not repeated for at least a minute. Unneeded mitigations are removed after a minute, but a
-    decision is rarely reversed within five."""
+    decision is rarely reversed within five. A cached key, a split counter or an extra read replica is
+    withdrawn within seconds once these settings forbid it. Moves, splits and scattered keys stay."""
 
     mode: MitigatorMode = Field(
         default="off",
-        description='"off" (in quotes; the default): no detection, and no key stays cached. observe: '
-        "reports what it would do. act: applies the mitigations.",
+        description='"off" (in quotes; the default): no detection. observe: reports what it would '
+        "do. act: applies the mitigations; the other two modes withdraw them.",
     )
     allow: list[MitigationKind] = Field(
         default_factory=lambda: list(Mitigation().allow),
@@ -149,11 +151,21 @@ class Mitigator(Model):
     )
     cool_at: float = Field(default=1.1, ge=1, le=100, description="Below this it is no longer hot.")
     moves_per_minute: int = Field(default=20, ge=0, le=600, description="The limit on moves and splits.")
+    cache_mode: CacheMode = Field(
+        default="lease",
+        description="lease: a cached key stays linearizable, because a write waits until no node may answer "
+        "with the old value. ttl: writes do not wait, and an answer may be staleReads old, but a "
+        "connection reads its own writes.",
+    )
     stale_reads: Duration = Field(
-        default=Duration("500ms"), description="The maximum age of a cached answer."
+        default=Duration("500ms"),
+        description="With cacheMode ttl, the maximum age of a cached answer. With lease, the longest lease, "
+        "which never exceeds 1 s. With 0s, no key is cached.",
     )
     linearizable_keys: list[Key] = Field(
-        default_factory=list, max_length=64, description="Prefixes of keys that are never cached."
+        default_factory=list,
+        max_length=64,
+        description="Prefixes of keys that are never cached, in either cacheMode.",
     )
     sub_shardable_keys: list[Key] = Field(
         default_factory=list,
@@ -190,13 +202,15 @@ class Testing(Model):
     """For testing the lab: disables a safety rule, to verify that the violation is detected."""
 
     break_rule: (
-        Literal["finishBeforeClose", "serveAnything", "reopenUnasked", "partsWithoutNumbers"] | None
+        Literal["finishBeforeClose", "serveAnything", "reopenUnasked", "partsWithoutNumbers", "ignoreRecall"]
+        | None
     ) = Field(
         default=None,
-        description="Disables one safety rule of shard moves. finishBeforeClose: the new nodes take keys "
+        description="Disables one safety rule of moves or leases. finishBeforeClose: the new nodes take keys "
         "over while the old ones still serve them. serveAnything: nodes do not check key "
         "ownership. reopenUnasked: a source that gets no answer serves the keys again. "
-        "partsWithoutNumbers: copied keys are accepted out of order.",
+        "partsWithoutNumbers: copied keys are accepted out of order. ignoreRecall: a node confirms "
+        "that it has given up a lease, and keeps its cached copy.",
     )
 
 

@@ -21,6 +21,7 @@ from faultlab_operator.systems.sharding.resource import (
     HotKey,
     MoveStatus,
     NodeStatus,
+    RuleInForce,
     ShardedStore,
     ShardedStoreStatus,
     ShardStatus,
@@ -165,7 +166,7 @@ def _build_node_entries(
 def _extract_map_fields(leader: ShardsStatus) -> dict[str, object]:
     """Returns the status fields for the shard map, as the directory's leader reports it.
 
-    They include shards, moves, hot keys and decisions, with long lists and texts truncated.
+    They include shards, moves, hot keys, decisions and rules, with long lists and texts truncated.
     """
     return {
         "term": leader.term,
@@ -203,5 +204,17 @@ def _extract_map_fields(leader: ShardsStatus) -> dict[str, object]:
                 at=decision.at, cure=decision.cure, what=decision.what[:MAX_TEXT_LENGTH], acted=decision.acted
             )
             for decision in leader.decisions[-MAX_DECISIONS:]
+        ],
+        "rules_in_force": [
+            RuleInForce(
+                cure=rule.cure,
+                key=None if rule.key is None else rule.key[:MAX_KEY_LENGTH],
+                shard=rule.shard,
+                what=rule.what[:MAX_TEXT_LENGTH],
+                undone=rule.undone,
+                not_before=rule.not_before,
+                forbidden_by=list(rule.forbidden_by) or None,
+            )
+            for rule in leader.rules[:MAX_LISTED]
         ],
     }

@@ -387,6 +387,7 @@
         hotAt: 1.5
         coolAt: 1.2
         movesPerMinute: 10
+        cacheMode: ttl
         staleReads: 1s
         linearizableKeys: ["account:"]
         subShardableKeys: ["likes:"]

@@ -1,9 +1,9 @@
 """What a scenario's changes make of its systems."""
 
-import msgspec
+import pytest
 
 from faultlab_operator.api import Scenario
-from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.record import RunRecord, read_record, write_record
 from faultlab_operator.scenario.spec_patches import (
     CHANGES_ANNOTATION,
     ChangeTarget,
@@ -51,9 +51,25 @@ def test_a_system_knows_which_changes_it_has_had():
     assert build_next_patch(SCENARIO.spec, STORE, 2) is None
 
 
-def test_a_change_by_which_reads_may_be_late_counts_for_the_whole_run():
-    record = RunRecord(
-        "grow", "lab", "embedded", 1, "", SCENARIO.spec.wire(), members={"store": ("store-0",)}
-    )
-    assert record.weak_reads == "mitigator.allow: [cache]"
-    assert msgspec.structs.replace(record, spec={**record.spec, "changes": []}).weak_reads == ""
+@pytest.mark.parametrize(
+    ("mitigator", "changes", "is_weak"),
+    [
+        ({"mode": "act", "cacheMode": "lease"}, [], False),
+        ({"mode": "act", "cacheMode": "lease"}, [{"cacheMode": "ttl"}, {"cacheMode": "lease"}], True),
+        ({"mode": "off", "cacheMode": "lease"}, [None, {"mode": "act"}], False),
+        # Runs of 0.6.0 and earlier have no `cacheMode`, and their cache was stale.
+        ({"mode": "act"}, [], True),
+        ({"mode": "act", "allow": ["move"]}, [], False),
+        ({"mode": "act", "allow": ["move"]}, [{"allow": ["cache"]}], True),
+        ({"mode": "observe"}, [], False),
+        ({"mode": "off"}, [None, {"mode": "act"}], True),
+    ],
+)
+def test_reads_of_a_stored_run_may_be_stale_if_its_cache_ever_had_a_time_to_live(
+    tmp_path, mitigator, changes, is_weak
+):
+    spec = SCENARIO.spec.wire()
+    spec["systems"][0]["spec"] = {"mitigator": mitigator}
+    spec["changes"] = [{"at": "1s", "spec": {"mitigator": change}} for change in changes]
+    write_record(tmp_path, RunRecord("grow", "lab", "embedded", 1, "", spec, members={"store": ("store-0",)}))
+    assert bool(read_record(tmp_path).weak_reads) == is_weak

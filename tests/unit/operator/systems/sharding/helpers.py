@@ -10,6 +10,7 @@ from faultlab.contract.sharding import (
     KeyLoad,
     MoveStatus,
     NodeStatus,
+    RuleStatus,
     SettingsReply,
     ShardsStatus,
     ShardStatus,
@@ -34,6 +35,7 @@ class FakeStore:
         self.moves: tuple[MoveStatus, ...] = ()
         self.hot_keys: tuple[KeyLoad, ...] = ()
         self.decisions: tuple[DecisionStatus, ...] = ()
+        self.rules: tuple[RuleStatus, ...] = ()
         self.version = 1
         self.rejoining: set[str] = set()
         for node in nodes:
@@ -78,6 +80,7 @@ class FakeStore:
             moves=self.moves,
             hot_keys=self.hot_keys,
             decisions=self.decisions,
+            rules=self.rules,
         )
 
     def take(self, name: str, body: bytes) -> tuple[int, Any]:

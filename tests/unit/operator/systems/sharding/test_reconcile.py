@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.sharding import DecisionStatus, KeyLoad, MoveStatus, ShardsConfig
+from faultlab.contract.sharding import DecisionStatus, KeyLoad, MoveStatus, RuleStatus, ShardsConfig
 from faultlab_embedded.store.errors import Invalid
 from faultlab_operator.core import Key
 from faultlab_operator.systems import SYSTEMS
@@ -79,6 +79,10 @@ async def test_a_store_becomes_ready_and_reports_what_the_directorys_leader_know
     store.moves = (MoveStatus(7, "split", 3, 17, ("demo-1",), "demo-0 is hot"),)
     store.hot_keys = (KeyLoad("user:" + "x" * 200, 0.512),)
     store.decisions = (DecisionStatus("2026-01-01T00:00:00Z", "split", "shard 3 is split"),)
+    store.rules = (
+        RuleStatus("cache", "it is cached", "later", "k" * 200, not_before="2026-01-01T00:05:00Z"),
+        RuleStatus("readReplicas", "followers read", "now", shard=3, forbidden_by=("allow",)),
+    )
     await begin(
         lab,
         {
@@ -97,6 +101,9 @@ async def test_a_store_becomes_ready_and_reports_what_the_directorys_leader_know
     assert reported["moves"][0]["reason"] == "demo-0 is hot"
     assert reported["hotKeys"] == [{"key": "user:" + "x" * 123, "share": 0.51}]
     assert reported["decisions"][0]["what"] == "shard 3 is split"
+    cached, replicated = reported["rulesInForce"]
+    assert (cached["key"], cached["notBefore"]) == ("k" * 128, "2026-01-01T00:05:00Z")
+    assert (replicated["shard"], replicated["undone"], replicated["forbiddenBy"]) == (3, "now", ["allow"])
     written = config(lab)
     assert [node.capacity for node in written.settings.nodes] == [300, 300, 100, 300]
     assert written.directory == ("demo-0", "demo-1", "demo-2")

@@ -24,6 +24,12 @@ def test_the_log_size_bounds_the_shared_log_and_each_shards_own(spec, sizes) -> 
     assert (b"snapshotLogBytes" in msgspec.json.encode(config)) == bool(spec)
 
 
+@pytest.mark.parametrize(("mitigator", "sent"), [({}, None), ({"cacheMode": "ttl"}, "ttl")])
+def test_the_default_cache_mode_is_not_sent_because_older_nodes_would_refuse_it(mitigator, sent) -> None:
+    store = ShardedStore.parse({"metadata": {"name": "demo", "uid": "1"}, "spec": {"mitigator": mitigator}})
+    assert msgspec.to_builtins(build_store_settings(store, 4))["mitigator"].get("cacheMode") == sent
+
+
 @pytest.mark.parametrize(
     ("spec", "field"),
     [

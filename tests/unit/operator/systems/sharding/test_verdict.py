@@ -248,10 +248,12 @@ def test_what_was_refused_counts_in_the_loads_last_seconds() -> None:
     [
         ({}, ""),
         ({"readReplicas": 1, "mitigator": {"mode": "act", "allow": ["readReplicas"]}}, ""),
-        ({"mitigator": {"mode": "observe"}}, ""),
-        ({"mitigator": {"mode": "act"}}, "mitigator.allow: [cache]"),
-        ({"mitigator": {"mode": "act", "allow": ["move", "cache"]}}, "mitigator.allow: [cache]"),
-        ({"mitigator": {"mode": "act", "allow": ["move", "split"]}}, ""),
+        ({"mitigator": {"mode": "observe", "cacheMode": "ttl"}}, ""),
+        ({"mitigator": {"mode": "act"}}, ""),
+        ({"mitigator": {"mode": "act", "cacheMode": "lease", "staleReads": "5s"}}, ""),
+        ({"mitigator": {"mode": "act", "cacheMode": "ttl"}}, "mitigator.cacheMode: ttl"),
+        ({"mitigator": {"mode": "act", "cacheMode": "ttl", "allow": ["cache"]}}, "mitigator.cacheMode: ttl"),
+        ({"mitigator": {"mode": "act", "cacheMode": "ttl", "allow": ["move", "split"]}}, ""),
     ],
 )
 def test_reads_may_be_late_only_where_a_setting_allows_it(spec: dict[str, Any], setting: str) -> None:
