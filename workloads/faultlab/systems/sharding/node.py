@@ -148,7 +148,7 @@ class ShardNode:
         )
         self.cache = HotKeyCache(name, self.router, self.maps, host.timer, self.service, self._knows_leases)
         self.router.evict = self.cache.evict
-        self.controller = Controller(config, self.maps, self.send_internal, emitter)
+        self.controller = Controller(config, self.maps, self.send_internal, emitter, host.version_of)
         self.loads = LoadSamples()
         """The load of all nodes, kept by the directory's leader."""
         self.rebalancer = Rebalancer(

@@ -81,9 +81,6 @@ class AdmissionControl:
             if self._meter.should_sample():
                 self._measure(member, kind, command)
             member.node.submit(kind, command, slot)
-        elif self._rule_book.conflicts_with(command):
-            self._maps.mark_outdated()
-            slot.resolve(f"{ELSEWHERE}0", None, None)
         elif command.startswith(IF_RULE_KNOWN) and not self._is_rule_in_log(
             store, first_key(strip_rule_prefix(command))
         ):
@@ -119,7 +116,15 @@ class AdmissionControl:
     def _start(self, member: GroupMember, kind: Kind, command: bytes, slot: Slot) -> None:
         """Submits an admitted request to its group without its rule prefix, and measures it if it is sampled.
         A covered read is not measured, and its reply is checked against the shard's ranges.
+
+        The rules are checked only now, because one may have arrived while the request was queued.
         """
+        if self._maps.current is not self._cached_map:
+            self._refresh_from_map()
+        if self._rule_book.conflicts_with(command):
+            self._maps.mark_outdated()
+            slot.resolve(f"{ELSEWHERE}0", None, None)
+            return
         command = strip_rule_prefix(command)
         if command[0] == COVERED:
             # A covered read has no key, so it does not count towards any hot spot.

@@ -16,13 +16,13 @@ from faultlab.runtime.resp.handler import Kind
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.sharding.events import EventEmitter
 
-from ..placement.intervals import Interval, intersection
 from ..placement.partition import make_initial_map
 from ..placement.shard_map import DIRECTORY, GroupId, Move, Scattered, ShardMap
-from ..placement.space import prefix_end
 from ..store import steps
+from ..versions import NODE_VERSION
 from . import changes
 from .maps import MapCache, encode_map
+from .scattering import Scatterer
 
 MAP_KEY = b"map"
 """The map's key in the directory's store."""
@@ -37,12 +37,18 @@ class Controller:
     """Drives map changes and moves while this node leads the directory."""
 
     def __init__(
-        self, config: ShardsConfig, maps: MapCache, send: SendToGroup, emitter: EventEmitter
+        self,
+        config: ShardsConfig,
+        maps: MapCache,
+        send: SendToGroup,
+        emitter: EventEmitter,
+        version_of: Callable[[str], int | None] = lambda _node: NODE_VERSION,
     ) -> None:
         self._config = config
         self._maps = maps
         self._send = send
         self._emitter = emitter
+        self._scatterer = Scatterer(self, maps, send, version_of)
         self._writing = False
         self._founded: set[GroupId] = set()
         """The groups that are known to have their initial ranges."""
@@ -57,6 +63,7 @@ class Controller:
 
     def stop(self) -> None:
         """Forgets what it knows about the groups, because this node no longer leads the directory."""
+        self._scatterer.stop()
         self._founded.clear()
         self._begun.clear()
         self._required_map_versions.clear()
@@ -72,6 +79,7 @@ class Controller:
         if current is None:
             self._create_first_map()
             return
+        self._scatterer.advance(current)
         self._initialise_shards(current)
         unfounded = {placement.group for placement in current.shards.values()} - self._founded
         for move in current.moves:
@@ -116,37 +124,8 @@ class Controller:
         return True
 
     def scatter(self, rule: Scattered, on_done: Callable[[str], None]) -> None:
-        """Adds a scatter rule, provided that none of its keys exists yet.
-
-        An existing key could otherwise be written in two locations. `on_done` is called with the reason for a
-        failure, or with "" once the rule is set.
-        """
-        current = self._maps.current
-        assert current is not None
-        keys = (Interval(rule.first, prefix_end(rule.prefix)),)
-        groups = {
-            placement.group
-            for shard, placement in current.shards.items()
-            if intersection(current.ranges_of(shard), keys)
-        }
-        if not groups.isdisjoint(changes.find_busy_groups(current)):
-            on_done("their shard takes part in a move")
-            return
-        counts: list[Result] = []
-
-        def on_reply(result: Result) -> None:
-            counts.append(result)
-            if len(counts) < len(groups):
-                return
-            if any(counts):
-                on_done("some of these keys are there already, or a shard did not answer")
-            elif self._maps.current is not current or not self.change(
-                changes.set_rule(current, rule), lambda changed: on_done("" if changed else OTHER_CHANGE)
-            ):
-                on_done(OTHER_CHANGE)
-
-        for group in groups:
-            self._send(group, Kind.READ, steps.encode_count(*keys[0], False), on_reply)
+        """Adds a scatter rule if none of its keys exists; calls `on_done` with "", or with why it did not."""
+        self._scatterer.scatter(rule, on_done)
 
     def _create_first_map(self) -> None:
         """Creates the store's first map, unless another leader already has."""

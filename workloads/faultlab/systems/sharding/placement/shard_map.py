@@ -120,7 +120,7 @@ class Cached(msgspec.Struct, frozen=True, tag="cached"):
     for_ms: int
 
 
-class Scattered(msgspec.Struct, frozen=True, tag="scattered"):
+class Scattered(msgspec.Struct, frozen=True, tag="scattered", omit_defaults=True):
     """The rule that spreads sequential keys by giving each one of `parts` hash prefixes.
 
     It applies to the keys that begin with `prefix` and do not sort before `first`.
@@ -129,6 +129,8 @@ class Scattered(msgspec.Struct, frozen=True, tag="scattered"):
     prefix: bytes
     first: bytes
     parts: int
+    pending: bool = False
+    """Whether the keys are refused until it is certain that none of them exists (directory/scattering.py)."""
 
 
 KeyRule: TypeAlias = SubSharded | Cached | Scattered

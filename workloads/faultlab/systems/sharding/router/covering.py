@@ -36,14 +36,18 @@ class CoveredRead(msgspec.Struct, array_like=True, frozen=True):
     places: Intervals
     """The ranges within the region that this shard is expected to own."""
     command: bytes
+    map_version: int | None = None
+    """The version of the sender's map, whose rules say where keys are stored. 0.6.0 does not send it."""
 
 
 _decode = msgspec.msgpack.Decoder(CoveredRead).decode
 
 
-def encode_covered_read(region: Interval, ranges: Intervals, command: bytes) -> bytes:
-    """Encodes a read that gets ELSEWHERE unless the shard owns exactly `ranges` within `region`."""
-    return bytes((COVERED,)) + _encode((region, ranges, command))
+def encode_covered_read(region: Interval, ranges: Intervals, command: bytes, map_version: int = 0) -> bytes:
+    """Encodes a read that gets ELSEWHERE unless the shard owns exactly `ranges` within `region`, and requires
+    no later map than `map_version`.
+    """
+    return bytes((COVERED,)) + _encode((region, ranges, command, map_version))
 
 
 def decode_covered_read(data: bytes) -> CoveredRead:
@@ -83,8 +87,8 @@ class CoveredSlot:
         self._slot = slot
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Passes on the reply, limited in size, if the shard owns exactly the expected ranges, and ELSEWHERE
-        otherwise. An error reply is passed on unchanged.
+        """Passes on the reply, limited in size, if the shard owns exactly the expected ranges and the
+        sender's map is recent enough, and ELSEWHERE otherwise. An error reply is passed on unchanged.
         """
         read = self._read
         store = self._store
@@ -93,7 +97,8 @@ class CoveredSlot:
             owned = store.ownership.owned
             if read.region != EVERYTHING[0]:
                 owned = intersection(owned, (read.region,))
-            if owned != read.places:
+            is_outdated = read.map_version is not None and read.map_version < store.ownership.map_version
+            if owned != read.places or is_outdated:
                 self._slot.resolve(f"{ELSEWHERE}0", None, None)
                 return
             result = _limit_result(read.command, result)

@@ -13,6 +13,7 @@ from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval
 from faultlab.systems.sharding.placement.space import SLOT_TOKENS, SLOTS, TokenSpace
 from faultlab.systems.sharding.router import cluster
+from faultlab.systems.sharding.router.continuation import CallbackSlot
 from faultlab.systems.sharding.router.cross_shard import CrossShardCommand
 from faultlab.systems.sharding.router.multi_key import KeyArgs, MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.router import Router
@@ -51,7 +52,7 @@ class ScatterGather:
         args = _decode(command)
         op = args[0]
         if op in listing.MERGE_LISTINGS:
-            self._list(args, slot)
+            self._read_under_same_rules(self._list, args, slot)
         elif type(op) is int:
             MultiKeyRequest(self._shards, kind, op, split_key_args(args), slot).start()
         elif op == b"CLUSTER":
@@ -59,7 +60,21 @@ class ScatterGather:
         elif op in CONNECTION_MODES:
             slot.resolve("+OK", None, None)
         else:
-            self._range_commands.submit(args, slot)
+            self._read_under_same_rules(self._range_commands.submit, args, slot)
+
+    def _read_under_same_rules(
+        self, read: Callable[[list[Any], Slot], None], args: list[Any], slot: Slot
+    ) -> None:
+        """Runs a read over all shards, and runs it again if this node learned of scattered keys meanwhile."""
+        scattered = self.router.rule_book.scattered
+
+        def on_reply(result: Result) -> None:
+            if self.router.rule_book.scattered == scattered:
+                slot.resolve(result, None, None)
+            else:
+                self._read_under_same_rules(read, args, slot)
+
+        read(args, CallbackSlot(on_reply))
 
     def _list(self, args: list[Any], slot: Slot) -> None:
         """Executes DBSIZE, KEYS or SCAN over all shards."""

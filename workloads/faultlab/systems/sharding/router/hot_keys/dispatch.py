@@ -37,6 +37,8 @@ class HotKeyDispatcher:
         rule = book.find_relocating_rule(key)
         if isinstance(rule, SubSharded):
             self._counters.handle(current.space, rule, kind, command, request.slot)
+        elif rule is not None and rule.pending:
+            request.resolve(scattering.PENDING, None, None)
         elif rule is not None:
             scattering.handle_scattered(self._router, current.space, rule, kind, command, key, request.slot)
         elif request.may_use_cache and kind is Kind.READ and key in book.cached and not is_stamped(command):

@@ -1,17 +1,17 @@
 """Serves scattered keys (`Scattered`), whose hash prefix keeps sequential keys from all going to one shard.
 
 The rule applies to keys from `first` on, which lies ahead of all keys that are being written when the rule is
-made. So every node knows the rule before the first such key arrives, and a key is stored in one location
-only. A node that does not know the rule is refused by the leader of the key's original location
-(rule_book.py). A key that existed anyway is still found: what is missing at the new location is looked up at
-the old one.
+made. It comes into force only if none of them exists (directory/scattering.py), so a key is stored in one
+location only. A node that does not know the rule is refused by the leader of the key's original location
+(rule_book.py). Under a rule of 0.6.0 a key may have existed anyway, and is still found: what is missing at
+the new location is looked up at the old one.
 """
 
 from typing import Any
 
 import msgspec
 
-from faultlab.runtime.resp.encoder import Result
+from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.raft.kv.data.instruction import KEY_TOO_LONG, MAX_KEY_BYTES, Op
 from faultlab.systems.sharding.placement.shard_map import Scattered
@@ -20,6 +20,8 @@ from faultlab.systems.sharding.router.continuation import CallbackSlot
 from faultlab.systems.sharding.router.router import Router
 from faultlab.systems.sharding.router.rule_book import RULE_APPLIED
 from faultlab.systems.sharding.router.stored_names import make_scattered_name
+
+PENDING = error_line("TRYAGAIN these keys are about to be scattered; nothing happened, try again")
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode

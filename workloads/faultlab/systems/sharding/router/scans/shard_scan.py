@@ -113,7 +113,7 @@ class ShardScan:
             return
         self._waiting = len(missing)
         for group, ranges in missing:
-            command = encode_covered_read(self._region, ranges, self._command)
+            command = encode_covered_read(self._region, ranges, self._command, self._maps.version)
             slot = _GroupSlot(self, group, ranges)
             self._router.send_multi_key(group, Kind.READ, command, slot, self._deadline_s)
 
