@@ -109,7 +109,7 @@ spec:
                   format: int64
                 default: {}
                 description: 'By member name, 0 to 100: a leader hands over to a member of higher priority
-                  once that has caught up. The default is 0.'
+                  once that has caught up and can win an election. The default is 0.'
                 maxProperties: 9
                 type: object
               maxUncommitted:

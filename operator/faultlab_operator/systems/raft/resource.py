@@ -122,7 +122,7 @@ class RaftClusterSpec(Model):
         default_factory=dict,
         max_length=9,
         description="By member name, 0 to 100: a leader hands over to a member of higher priority once that "
-        "has caught up. The default is 0.",
+        "has caught up and can win an election. The default is 0.",
     )
     max_uncommitted: Quantity = Field(
         default="64Mi",

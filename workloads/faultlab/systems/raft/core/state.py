@@ -62,7 +62,7 @@ class State:
         self.now = 0
         """Ticks since this member started."""
         self.cooldowns: dict[str, int] = {}
-        """By member name, the tick before which this member does not choose it as its successor again.
+        """The tick at which this member may choose a successor again, by the successor's name.
 
         It is kept across terms, because even a transfer that fails may end the term.
         """

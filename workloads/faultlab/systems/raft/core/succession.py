@@ -32,7 +32,7 @@ class Succession:
     def __init__(self, state: State) -> None:
         self._state = state
         self._progress: dict[NodeId, tuple[int, int]] = {}
-        """For each member, the last entry that it has synced, and when it last advanced or lacked nothing."""
+        """Each member's last synced entry, and the tick at which it last advanced or lacked nothing."""
 
     def choose_successor(self, peers: Mapping[NodeId, Progress], now: int) -> NodeId | None:
         """Returns the voter to transfer the leadership to, if any. Call it once per heartbeat interval.

@@ -23,7 +23,7 @@ from .process import Process
 PROGRESS_OPERATIONS = 10
 """New operations that must succeed before a cluster counts as recovered."""
 STABLE_ELECTIONS = 4
-"""For how many election timeouts one leader must stay in office."""
+"""The number of election timeouts for which one leader must stay in office."""
 PATIENT_ELECTIONS = 15
 """How many election timeouts a client waits while the leader works off abandoned requests."""
 
