@@ -128,7 +128,6 @@ class ShardMember(MemberShell):
             versions.get,
         ).actions
         self.proof = None if key is None else compute_admin_token(config.cluster, key)
-        self._node.enable_hot_key_rules()
         scatter_gather = ScatterGather(member, self._node.router, self._node.maps, loop)
         client_server, cluster_server = (
             RespServer(

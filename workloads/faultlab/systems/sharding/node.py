@@ -34,6 +34,7 @@ from faultlab.systems.sharding.events import (
 )
 
 from .directory.controller import MAP_KEY, Controller
+from .directory.counter_keeper import CounterKeeper
 from .directory.loads import LoadSamples, decode_sample, encode_sample
 from .directory.maps import MAP_CHANNEL, MapCache
 from .groups.ledger import Founding
@@ -148,7 +149,9 @@ class ShardNode:
         )
         self.cache = HotKeyCache(name, self.router, self.maps, host.timer, self.service, self._knows_leases)
         self.router.evict = self.cache.evict
+        self.router.rule_handler = HotKeyDispatcher(self.router, self.maps, host.timer, self.cache).handle
         self.controller = Controller(config, self.maps, self.send_internal, emitter, host.version_of)
+        self._counter_keeper = CounterKeeper(self.controller, self.router, self.maps)
         self.loads = LoadSamples()
         """The load of all nodes, kept by the directory's leader."""
         self.rebalancer = Rebalancer(
@@ -292,12 +295,6 @@ class ShardNode:
         for member in self.groups.values():
             member.node.stop()
 
-    def enable_hot_key_rules(self) -> None:
-        """Routes client requests for cached, scattered and sub-sharded keys by the rules of the map."""
-        self.router.rule_handler = HotKeyDispatcher(
-            self.router, self.maps, self._host.timer, self.cache
-        ).handle
-
     def _knows_leases(self, group: GroupId) -> bool:
         """Returns whether every node of the group is known to run a version that has leases."""
         nodes = self.maps.members_of(group)
@@ -336,8 +333,8 @@ class ShardNode:
     def _poll_directory(self) -> None:
         """Adopts the map from the directory's store, if this node is a member.
 
-        On the directory's leader, also broadcasts a new map and advances the controller and the rebalancer;
-        on any other member, stops both.
+        On the directory's leader, also broadcasts a new map and advances the controller, the rebalancer and
+        the counters; on any other member, stops them.
         """
         directory = self.groups.get(DIRECTORY)
         if directory is None:
@@ -354,6 +351,7 @@ class ShardNode:
         current = self.maps.current
         if current is not None and self.controller.is_idle:
             self.rebalancer.advance(self._host.timer.time(), current)
+            self._counter_keeper.advance(self._host.timer.time(), current)
 
     def _on_new_map(self, new: ShardMap) -> None:
         """Updates the peers and preferred leaders, and starts and ends groups, so that they match a new map.

@@ -12,7 +12,6 @@ from functools import partial
 from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind, Slot
-from faultlab.systems.raft.kv.store import KeyValueStore
 
 from .cutover_pause import CutoverPause
 from .directory.maps import MapCache
@@ -22,7 +21,7 @@ from .mitigator.meter import Meter
 from .placement.shard_map import GroupId, ShardMap
 from .router.covering import COVERED, CoveredSlot, decode_covered_read
 from .router.keys import first_key
-from .router.rule_book import IF_RULE_KNOWN, RuleBook, strip_rule_prefix
+from .router.rule_book import RuleBook, strip_rule_prefix
 from .router.stored_names import to_client_key
 from .store import steps
 from .store.shard_store import ELSEWHERE, OLD_MAP, ShardStore
@@ -43,7 +42,7 @@ class AdmissionControl:
         self.keepers: dict[GroupId, LeaseKeeper] = {}
         """The keeper of each shard's leases, through which its writes pass."""
         self._cached_map: ShardMap | None = None
-        self._rule_book = RuleBook(())
+        self._rule_book = RuleBook(None)
         self._capacity: float | None = None
         """The node's capacity in the latest map, in operations per second; None means unlimited."""
         self._idle_at_s = 0.0
@@ -81,22 +80,8 @@ class AdmissionControl:
             if self._meter.should_sample():
                 self._measure(member, kind, command)
             member.node.submit(kind, command, slot)
-        elif command.startswith(IF_RULE_KNOWN) and not self._is_rule_in_log(
-            store, first_key(strip_rule_prefix(command))
-        ):
-            slot.resolve(OLD_MAP, None, None)
-        elif command.startswith(IF_RULE_KNOWN):
-            # Another node's check for a rule skips the queue, since it comes just when this node is
-            # overloaded.
-            self._start(member, kind, command, slot)
         else:
             self._admit(partial(self._start, member, kind, command, slot), slot)
-
-    def _is_rule_in_log(self, store: KeyValueStore, key: bytes) -> bool:
-        """Whether the shard's log requires every leader to know the key's rule."""
-        current = self._maps.current
-        since = 0 if current is None else current.counted_since.get(key, 0)
-        return isinstance(store, ShardStore) and store.ownership.map_version >= since
 
     def serve_cached(self, command: bytes, key: bytes, result: Result, slot: Slot) -> None:
         """Replies to a client's read with a cached result.
@@ -148,7 +133,7 @@ class AdmissionControl:
         self._cached_map = current = self._maps.current
         node = None if current is None else current.nodes.get(self._node)
         self._capacity = None if node is None else node.capacity
-        self._rule_book = RuleBook(() if current is None else current.rules)
+        self._rule_book = RuleBook(current)
         self._update_fast_path()
 
     def _update_fast_path(self) -> None:

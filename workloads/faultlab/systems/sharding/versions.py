@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 NODE_VERSION = 2
 """The format version of this node.
 
-Version 1 added `Step.CHUNK` and `ShardMap.replacements`, and version 2 read leases.
+Version 1 added `Step.CHUNK` and `ShardMap.replacements`, and version 2 read leases and the steps of counters.
 """
 
 

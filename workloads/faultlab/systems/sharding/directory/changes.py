@@ -138,18 +138,31 @@ def set_readers(old: ShardMap, shards: Iterable[ShardId], readers: int) -> Shard
 
 
 def set_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
-    """Returns the map with the rule, which replaces any rule of its type for the same keys.
-
-    Also records the map version in which a counter was first sub-sharded.
-    """
+    """Returns the map with the rule, which replaces any rule of its type for the same keys."""
     rules = [other for other in old.rules if not _is_same_rule_target(other, rule)]
-    since = dict(old.counted_since)
-    if isinstance(rule, SubSharded):
-        since.setdefault(rule.key, old.version + 1)
-    return next_version(old, rules=(*rules, rule), counted_since=since)
+    return next_version(old, rules=(*rules, rule))
 
 
 def drop_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
+    """Returns the map in which the rule has ended. A counter's rule stays until the counter is folded."""
+    if isinstance(rule, SubSharded):
+        return set_rule(old, replace(rule, written=False))
+    return remove_rule(old, rule)
+
+
+def begin_absorbing(old: ShardMap, key: bytes) -> ShardMap:
+    """Returns the map in which the parts of a legacy counter are being added to its key."""
+    return next_version(old, counted_since={**old.counted_since, key: 0})
+
+
+def finish_absorbing(old: ShardMap, key: bytes) -> ShardMap:
+    """Returns the map in which a legacy counter has become an ordinary one."""
+    return next_version(
+        old, counted_since={other: since for other, since in old.counted_since.items() if other != key}
+    )
+
+
+def remove_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
     """Returns the next version of the map, without any rule of this type for these keys."""
     return next_version(
         old, rules=tuple(other for other in old.rules if not _is_same_rule_target(other, rule))

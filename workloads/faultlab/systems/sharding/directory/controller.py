@@ -16,10 +16,11 @@ from faultlab.runtime.resp.handler import Kind
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.sharding.events import EventEmitter
 
+from ..mitigator.contract import Action, SetRule
 from ..placement.partition import make_initial_map
-from ..placement.shard_map import DIRECTORY, GroupId, Move, Scattered, ShardMap
+from ..placement.shard_map import DIRECTORY, GroupId, Move, Scattered, ShardMap, SubSharded
 from ..store import steps
-from ..versions import NODE_VERSION
+from ..versions import NODE_VERSION, check_versions
 from . import changes
 from .maps import MapCache, encode_map
 from .scattering import Scatterer
@@ -28,6 +29,8 @@ MAP_KEY = b"map"
 """The map's key in the directory's store."""
 
 OTHER_CHANGE = "another change came first"
+COUNTERS_VERSION = 2
+"""The first node version that has the steps of split counters (versions.py)."""
 
 SendToGroup = Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None]
 """Sends a command to a group. The callback gets an error reply on failure or if the outcome is unknown."""
@@ -44,6 +47,7 @@ class Controller:
         emitter: EventEmitter,
         version_of: Callable[[str], int | None] = lambda _node: NODE_VERSION,
     ) -> None:
+        self._version_of = version_of
         self._config = config
         self._maps = maps
         self._send = send
@@ -54,8 +58,6 @@ class Controller:
         """The groups that are known to have their initial ranges."""
         self._begun: set[int] = set()
         """The moves that are known to have begun at their source."""
-        self._required_map_versions: dict[GroupId, int] = {}
-        """The minimum map version that this node has set in each group."""
         self._last_reported_move = 0
         """The id of the latest move whose start was reported."""
         self._in_flight: set[GroupId] = set()
@@ -66,12 +68,11 @@ class Controller:
         self._scatterer.stop()
         self._founded.clear()
         self._begun.clear()
-        self._required_map_versions.clear()
 
     def advance(self) -> None:
-        """Creates the first map if there is none; otherwise initialises new shards, drives the moves, and
-        makes the shards of counters record their map version. The directory's leader calls this on every
-        tick. Does nothing while a map is being written.
+        """Creates the first map if there is none; otherwise initialises new shards and drives the moves.
+
+        The directory's leader calls this on every tick. Does nothing while a map is being written.
         """
         if self._writing:
             return
@@ -86,7 +87,19 @@ class Controller:
             # A group that took part in a move before it got its initial ranges would never get them.
             if unfounded.isdisjoint((move.source_group, move.target_group)):
                 self._drive_move(move)
-        self._require_map_versions(current)
+
+    def check_counter_support(self) -> str | None:
+        """Returns why no counter can be split or folded yet, or None if all nodes know the steps for that."""
+        current = self._maps.current
+        assert current is not None
+        return check_versions(current.nodes, self._version_of, COUNTERS_VERSION)
+
+    def check_action(self, action: Action) -> None:
+        """Raises ChangeRefused if some node's version may not support the action."""
+        if isinstance(action, SetRule) and isinstance(action.rule, SubSharded):
+            problem = self.check_counter_support()
+            if problem is not None:
+                raise changes.ChangeRefused(problem)
 
     @property
     def is_idle(self) -> bool:
@@ -172,27 +185,6 @@ class Controller:
         def on_reply(result: Result) -> None:
             if result == "+OK":
                 self._founded.add(group)
-
-        return on_reply
-
-    def _require_map_versions(self, current: ShardMap) -> None:
-        """Makes the shards of sub-sharded counters record the map version that introduced the rule."""
-        for key, since in current.counted_since.items():
-            group = self._maps.group_of(key)
-            if group is not None and self._required_map_versions.get(group, 0) < since:
-                self._send_unless_busy(
-                    group,
-                    Kind.WRITE,
-                    steps.encode_require_map_version(since),
-                    self._make_version_callback(group, since),
-                )
-
-    def _make_version_callback(self, group: GroupId, since: int) -> Callable[[Result], None]:
-        """Returns a reply callback that, on OK, records that the group requires map version `since`."""
-
-        def on_reply(result: Result) -> None:
-            if result == "+OK":
-                self._required_map_versions[group] = since
 
         return on_reply
 

@@ -177,6 +177,7 @@ class Rebalancer:
                 self._controller.scatter(decision.action.rule, partial(self._on_scatter_done, decision))
                 continue
             try:
+                self._controller.check_action(decision.action)
                 new = apply_action(new, decision.action, decision.explanation)
                 applied.append(decision)
             except ChangeRefused as error:

@@ -111,7 +111,7 @@ class SetRule(NamedTuple):
 
 
 class DropRule(NamedTuple):
-    """Removes a key rule. A `SubSharded` rule leaves data behind, so it is changed by `SetRule` instead."""
+    """Removes a key rule. A `SubSharded` rule stays in the map until its counter is folded."""
 
     rule: KeyRule
 

@@ -11,8 +11,6 @@ Everything here is a function of the map, so a new leader of the directory needs
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from faultlab.contract.sharding import Mitigation, MitigationKind
 from faultlab.text import format_count, join_names
 
@@ -122,7 +120,7 @@ def _describe_key_rule(rule: KeyRule, settings: Mitigation) -> RuleInForce:
             terms = f"with answers up to {for_ms} ms old" if is_stale else "under read leases"
             return RuleInForce("cache", f"{format_key(key)} is cached {terms}", DropRule(rule), key)
         case SubSharded(key, parts, written):
-            undo = SetRule(replace(rule, written=False)) if written else None
+            undo = DropRule(rule) if written else None
             return RuleInForce("subShard", f"{format_key(key)} is counted in {parts} parts", undo, key)
         case Scattered(prefix, first, parts):
             description = f"the keys from {format_key(first)} on have one of {parts} hash prefixes"

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from faultlab.contract.sharding import MitigationKind
 
-from ..placement.shard_map import ShardId, SubSharded
+from ..placement.shard_map import ShardId
 from .contract import (
     Action,
     DropRule,
@@ -136,7 +136,7 @@ def _identify(action: Action) -> Hashable:
         case SetReaders(shard, readers):
             return "readers", shard, readers
         case SetRule(rule) | DropRule(rule):
-            return type(rule), get_rule_key(rule), _ends_rule(action)
+            return type(rule), get_rule_key(rule), isinstance(action, DropRule)
     raise AssertionError(f"no name for {action}")
 
 
@@ -152,10 +152,5 @@ def _identify_inverse(action: Action, previous: str | int | None) -> Hashable:
         case SetReaders(shard, _):
             return "readers", shard, previous
         case SetRule(rule) | DropRule(rule):
-            return type(rule), get_rule_key(rule), not _ends_rule(action)
+            return type(rule), get_rule_key(rule), not isinstance(action, DropRule)
     raise AssertionError(f"no action undoes {action}")
-
-
-def _ends_rule(action: SetRule | DropRule) -> bool:
-    """Returns whether the action switches a key rule off."""
-    return isinstance(action, DropRule) or (isinstance(action.rule, SubSharded) and not action.rule.written)

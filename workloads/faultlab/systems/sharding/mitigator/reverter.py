@@ -1,18 +1,15 @@
 """Finds mitigations that are no longer needed.
 
 A mitigation is no longer needed if, for a minute, the nodes would have been cool without it or it has carried
-hardly any load. Scattering is never reverted, because the tokens of the scattered keys depend on it. A
-reverted sub-sharded counter is written as one key again, but reads still add up its sub-shards.
+hardly any load. Scattering is never reverted, because the tokens of the scattered keys depend on it.
 """
 
 from collections.abc import Container, Iterator, Mapping
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from ..placement.shard_map import Cached, ShardId, SubSharded
 from . import formatting
-from .contract import Action, DropRule, MergeShard, SetReaders, SetRule
+from .contract import Action, DropRule, MergeShard, SetReaders
 from .load_snapshot import MIN_Z_SCORE, LoadSnapshot
 
 MIN_IDLE_S = 60.0
@@ -104,7 +101,7 @@ def _propose_reverts(
                 f"{formatting.format_key(rule.key)} is written {writes:.0f} times a second: "
                 "it is one counter again"
             )
-            yield Revert(SetRule(replace(rule, written=False)), shift, explanation)
+            yield Revert(DropRule(rule), shift, explanation)
     for shard, placement in snapshot.map.shards.items():
         if shard not in snapshot.busy_shards and placement.readers > readers:
             reads = snapshot.get_shard_reads(shard)

@@ -102,15 +102,12 @@ class Move(msgspec.Struct, frozen=True):
 
 
 class SubSharded(msgspec.Struct, frozen=True, tag="subSharded"):
-    """The rule for a sub-sharded counter: each write goes to one of `parts` keys, and a read adds them up."""
+    """The rule that splits a counter: each increment goes to one of `parts` places (store/counters.py)."""
 
     key: bytes
     parts: int
     written: bool = True
-    """False once the counter has cooled down.
-
-    Writes then go to the key itself again, but reads still add up.
-    """
+    """False once the rule is dropped. It leaves the map when the counter is folded."""
 
 
 class Cached(msgspec.Struct, frozen=True, tag="cached"):
@@ -149,9 +146,9 @@ class ShardMap(msgspec.Struct, frozen=True):
     moves: tuple[Move, ...] = ()
     rules: tuple[KeyRule, ...] = ()
     counted_since: dict[bytes, int] = {}
-    """The map version that introduced each sub-sharded counter's rule, by key.
+    """The legacy counters, which 0.6.0 split, each with the map version that introduced its rule.
 
-    The leader of the key's shard must know that version (store/ownership.py).
+    The version is 0 while the counter's parts are being absorbed (directory/counter_keeper.py).
     """
     last_shard: ShardId = 0
     """The highest number that a shard has ever had."""

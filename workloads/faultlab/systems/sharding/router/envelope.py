@@ -7,7 +7,7 @@ from faultlab.runtime.resp.handler import Kind
 from faultlab.systems.raft.kv.command_validation import is_read
 
 from ..placement.shard_map import GroupId
-from ..store.steps import FIRST_STEP, Step
+from ..store.steps import CLIENT_STEPS, FIRST_STEP, READ_STEPS, Step
 from .covering import COVERED, decode_covered_read
 from .rule_book import strip_rule_prefix
 
@@ -66,11 +66,8 @@ def validate_request(data: bytes) -> Kind:
         return kind
     op = command[1]
     if FIRST_STEP <= op < 128 and command[0] < 0xA0:
-        if (
-            op not in _STEPS
-            or (kind is Kind.READ) != (op >= Step.ASK)
-            or (not is_internal and op <= Step.ASK)
-        ):
+        is_allowed = op in (_STEPS if is_internal else CLIENT_STEPS)
+        if not is_allowed or (kind is Kind.READ) != (op in READ_STEPS):
             raise ValueError(f"invalid move step {op}")
     elif is_read(command) != (kind is Kind.READ):
         raise ValueError("a request whose command does not match its declared kind")

@@ -5,7 +5,7 @@ Each shard executes its piece at a different time, so the command is atomic only
 
 from collections.abc import Callable, Mapping, Sequence
 from itertools import chain
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -17,13 +17,14 @@ from ..availability import make_unavailable_error
 from ..directory.maps import MapCache
 from ..placement.shard_map import GroupId
 from ..store.shard_store import ELSEWHERE
+from ..store.steps import Step
 from .failures import Failure, format_read_failure, format_write_failure
 from .router import TIMEOUT_S, Router
 from .rule_book import RULE_APPLIED
 
 _encode = msgspec.msgpack.Encoder().encode
 
-KeyArgs = tuple[bytes, ...]
+KeyArgs = tuple[Any, ...]
 """The arguments of a command for one key: the key, and its value if the command has one."""
 
 
@@ -56,6 +57,7 @@ MERGE_REPLIES: Mapping[int, Callable[[Sequence[KeyArgs], Sequence[tuple[Sequence
     Op.EXISTS: _merge_counts,
     Op.DEL: _merge_counts,
     Op.MSET: _merge_ok,
+    Step.PARTS: _merge_values,
 }
 """The function that merges the shards' replies, by op. Each reply comes with the positions of its keys."""
 
@@ -137,6 +139,8 @@ class MultiKeyRequest:
                 by_group.setdefault(self._shards.maps.group_of(args[0]), []).append(position)
         deadline_s = self._shards.time_s() + TIMEOUT_S
         self._waiting = len(by_group) + bool(with_rule)
+        if not self._waiting:
+            self._slot.resolve(self._merge(), None, None)
         if with_rule:
             self._send_each(with_rule)
         for group, positions in by_group.items():

@@ -25,6 +25,7 @@ from ..groups.member import GroupMember
 from ..placement.intervals import contains
 from ..placement.shard_map import GroupId, ShardMap
 from ..store import steps
+from ..store.counters import Split, parse_split
 from ..store.shard_store import ELSEWHERE, ShardStore
 from .covering import COVERED
 from .envelope import allows_follower_read, unwrap, validate_request, wrap
@@ -105,6 +106,9 @@ class RoutedRequest:
         if type(result) is str and result.startswith(_RETRYABLE_ERRORS):
             router.on_refused(self, result)
             return
+        if type(result) is str and not self.is_internal and (split := parse_split(result)):
+            router.on_split(self, split)
+            return
         if router.has_rules and self.kind is Kind.WRITE and not self.is_internal:
             router.on_written(self.command)
         self.slot.resolve(result, member, term)
@@ -137,10 +141,12 @@ class Router:
         self._refreshing: set[GroupId] = set()
         self._outgoing: dict[str, list[tuple[Kind, bytes, Slot]]] = {}
         self._cached_map: ShardMap | None = None
-        self._rule_book = RuleBook(())
+        self._rule_book = RuleBook(None)
         self.has_rules = False
         self.evict: Callable[[bytes], None] = lambda _key: None
         """Drops this node's cached copy of a key (hot_keys/cache.py)."""
+        self.on_split: Callable[[RoutedRequest, Split], None] = lambda _request, _split: None
+        """Continues a request that was refused because its key is split (hot_keys/counters.py)."""
         self.rule_handler: Callable[[RoutedRequest], bool] | None = None
         """Handles a request whose key has a rule, and returns False if it has none (hot_keys/dispatch.py)."""
         self._readers: dict[GroupId, tuple[str, ...]] = {}
@@ -166,6 +172,11 @@ class Router:
         request.may_use_cache = False
         self._send(request)
 
+    def submit_internal(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
+        """Routes a request of the store itself to the shard of a stored name, past all rules."""
+        deadline_s = self._timer.time() + TIMEOUT_S
+        self._send(RoutedRequest(self, kind, command, key, None, slot, deadline_s, is_internal=True))
+
     def send_internal(self, group: GroupId, kind: Kind, command: bytes, slot: Slot) -> None:
         """Sends a request of the store itself to one group's leader, and retries refusals for up to
         TIMEOUT_S.
@@ -181,27 +192,6 @@ class Router:
         If the group does not own all of them, nothing happens and the slot gets ELSEWHERE.
         """
         self._send(RoutedRequest(self, kind, command, None, group, slot, deadline_s, is_multi_key=True))
-
-    def find_servers(self, key: bytes) -> set[str]:
-        """Returns the nodes that may serve a read of the key now; empty if no leader is known."""
-        group = self._maps.group_of(key)
-        leader = None if group is None else self._guess_leader(group, self._groups.get(group), 0)
-        return set() if group is None or leader is None else {leader, *self._readers.get(group, ())}
-
-    def read_from_node(self, node: str, key: bytes, command: bytes, slot: Slot) -> None:
-        """Sends a read to exactly this node, as the leader if it is believed to lead.
-
-        Does not retry: `slot` gets the refusal if the node cannot serve the read.
-        """
-        group = self._maps.group_of(key) or 0
-        member = self._groups.get(group)
-        is_follower = node != self._guess_leader(group, member, 0)
-        if node != self._node:
-            self._forward(node, Kind.READ, wrap(Kind.READ, False, group, command, is_follower), slot)
-        elif member is not None and (is_follower or member.is_leader):
-            self._serve(member, Kind.READ, command, slot, False)
-        else:
-            slot.resolve(LED_BY, None, None)
 
     def on_frame(self, peer: str, channel: int, payload: bytes) -> None:
         """Handles a frame of forwarded requests or replies from `peer`; raises ProtocolError if malformed."""
@@ -391,11 +381,11 @@ class Router:
     def _try_rule_handler(self, request: RoutedRequest) -> bool:
         """Offers a request to the hot-key rule handler, and returns whether the handler took the request.
 
-        Requests without a key, or with the `COVERED` prefix byte, are not offered.
+        Internal requests, and those without a key or with the `COVERED` prefix byte, are not offered.
         """
         if self.rule_handler is None or request.key is None or request.command[0] == COVERED:
             return False
-        return self.rule_handler(request)
+        return not request.is_internal and self.rule_handler(request)
 
     def _forward(self, node: str, kind: Kind, data: bytes, slot: Slot) -> None:
         """Queues a request for another node, to be sent in this iteration's batch."""
@@ -406,7 +396,7 @@ class Router:
     def _refresh_from_map(self) -> None:
         """Rebuilds the rule book and the read replicas from the latest map."""
         self._cached_map = current = self._maps.current
-        self._rule_book = RuleBook(() if current is None else current.rules)
+        self._rule_book = RuleBook(current)
         self.has_rules = bool(self._rule_book)
         shards = () if current is None else current.shards.values()
         self._readers = {

@@ -4,18 +4,18 @@ A rule reaches nodes at different times. A key that it relocates must not be rea
 shard's leader refuses requests for the key unless the sender marks them as knowing the rule.
 """
 
-from collections.abc import Iterable
-
 from faultlab.systems.raft.kv.data.instruction import Op
 
-from ..placement.shard_map import Cached, KeyRule, Scattered, SubSharded
+from ..placement.shard_map import Cached, Scattered, ShardMap, SubSharded
 from .covering import COVERED
-from .keys import all_keys, first_key
+from .keys import all_keys
 
 RULE_APPLIED = b"\xc1\xc3"
 """A command prefix which says that the sender has applied the rule for the key."""
 IF_RULE_KNOWN = b"\xc1\xc2"
-"""A prefix for a counter read that only a node which also knows the rule may serve."""
+"""The prefix with which 0.6.0 asks whether it may write a legacy counter's parts. It is always refused."""
+LEGACY_COUNTER = "a counter that an older version split is folded once every node runs this one"
+"""Why a command has to wait while there is a legacy counter (hot_keys/counters.py)."""
 
 
 def strip_rule_prefix(command: bytes) -> bytes:
@@ -26,16 +26,22 @@ def strip_rule_prefix(command: bytes) -> bytes:
 class RuleBook:
     """Indexes the hot-key rules of one map."""
 
-    def __init__(self, rules: Iterable[KeyRule]) -> None:
+    def __init__(self, shard_map: ShardMap | None) -> None:
         self.cached: dict[bytes, Cached] = {}
         self.counters: dict[bytes, SubSharded] = {}
         self.scattered: list[Scattered] = []
-        for rule in rules:
+        self.legacy_counters: dict[bytes, SubSharded] = {}
+        """Those of `counters` whose parts are stored as keys."""
+        if shard_map is None:
+            return
+        for rule in shard_map.rules:
             match rule:
                 case Cached():
                     self.cached[rule.key] = rule
                 case SubSharded():
                     self.counters[rule.key] = rule
+                    if rule.key in shard_map.counted_since:
+                        self.legacy_counters[rule.key] = rule
                 case Scattered():
                     self.scattered.append(rule)
 
@@ -44,7 +50,7 @@ class RuleBook:
 
     def find_relocating_rule(self, key: bytes) -> SubSharded | Scattered | None:
         """Returns the rule that stores the key under other names, or None."""
-        counter = self.counters.get(key)
+        counter = self.legacy_counters.get(key)
         if counter is not None or not self.scattered:
             return counter
         return next(
@@ -52,21 +58,17 @@ class RuleBook:
         )
 
     def has_rule(self, key: bytes) -> bool:
-        """Returns whether any rule applies to the key."""
+        """Returns whether a rule serves the key elsewhere than at its shard's leader."""
         return key in self.cached or self.find_relocating_rule(key) is not None
 
     def conflicts_with(self, command: bytes) -> bool:
         """Returns whether this node and the sender disagree on a rule that the command depends on.
 
-        An increment of a sub-sharded counter does not depend on the rule, because the key itself keeps
-        counting.
+        An increment of a legacy counter does not depend on the rule, because the key itself keeps counting.
         """
         if command[0] == COVERED:
-            return (
-                command.startswith(IF_RULE_KNOWN)
-                and first_key(strip_rule_prefix(command)) not in self.counters
-            )
-        if not self.counters and not self.scattered:
+            return command.startswith(IF_RULE_KNOWN)
+        if not self.legacy_counters and not self.scattered:
             return False
         is_increment = command[1] == Op.INCR and command[0] < 0xA0
         rules = map(self.find_relocating_rule, all_keys(command))

@@ -81,7 +81,7 @@ class ScatterGather:
         book = self.router.rule_book
         shards = 0 if self._maps.current is None else len(self._maps.current.shards)
         merge = listing.MERGE_LISTINGS[args[0]]
-        if not book.counters and not book.scattered:
+        if not book.scattered:
             self._query_and_merge(EVERYTHING[0], listing.encode_for_shard(args, shards), slot, merge)
         elif args[0] == Op.DBSIZE:
             self._range_commands.submit([b"COUNT", b"", None, 0, False, False, None], slot)

@@ -9,7 +9,7 @@ from functools import lru_cache
 from itertools import count
 
 from ..placement.guess import LETTERS
-from ..placement.shard_map import Scattered, SubSharded
+from ..placement.shard_map import Scattered
 from ..placement.space import SLOTS, TokenSpace
 
 MARK = b"\xff\xfdpart:"
@@ -32,12 +32,9 @@ def make_prefix(space: TokenSpace, index: int, prefix_count: int) -> bytes:
 
 
 @lru_cache(maxsize=64)
-def list_sub_shard_names(space: TokenSpace, rule: SubSharded) -> tuple[bytes, ...]:
-    """Returns the stored names of a counter's sub-shards.
-
-    The first is the key itself, which keeps counting.
-    """
-    return rule.key, *(make_prefix(space, index, rule.parts) + rule.key for index in range(1, rule.parts))
+def list_part_names(space: TokenSpace, key: bytes, parts: int) -> tuple[bytes, ...]:
+    """Returns the names of a counter's parts, except for the first, which is the key itself."""
+    return tuple(make_prefix(space, index, parts) + key for index in range(1, parts))
 
 
 def make_scattered_name(space: TokenSpace, rule: Scattered, key: bytes) -> bytes:

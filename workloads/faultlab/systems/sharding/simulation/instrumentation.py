@@ -36,7 +36,6 @@ class SimNode(ShardNode):
     ) -> None:
         self._observer = observer
         super().__init__(config, name, host, emitter, on_broken)
-        self.enable_hot_key_rules()
 
     def _run_group(self, group: GroupId) -> None:
         """Starts a group, has the observer check its member id, and instruments its store."""

@@ -222,8 +222,11 @@ class Mover:
             return None
         number = self._next_number()
         if complete and closed:
-            map_version = self._store.ownership.map_version
-            return _Batch(number, steps.encode_finish(giving.move, number, items, map_version), final=True)
+            ownership = self._store.ownership
+            counters = ownership.counters.select(make_key_filter(ownership.space, giving.places))
+            extra = [counters] if counters.records or counters.min_epoch else []
+            command = steps.encode_finish(giving.move, number, items, ownership.map_version, *extra)
+            return _Batch(number, command, final=True)
         progress.since = up_to
         if up_to >= progress.round_ends_at:
             progress.rounds += 1

@@ -19,6 +19,7 @@ import msgspec
 from ..placement.intervals import NOTHING, Intervals, contains
 from ..placement.shard_map import GroupId
 from ..placement.space import HASHES, SLOTS, TokenSpace, extract_hash_tag
+from .counters import Counters
 
 MoveOutcome: TypeAlias = Literal["gave", "kept", "took", "refused"]
 
@@ -74,10 +75,13 @@ class Ownership(msgspec.Struct, array_like=True):
     map_version: int = 0
     """The minimum map version for serving clients.
 
-    With an older map, a member would mistake one sub-shard of a counter for the whole counter.
+    With an older map, a member would look for a key under a name that a rule has replaced.
     """
     leases: dict[bytes, dict[int, Lease]] = {}
     """The leases that are not released yet, by key and id. The id is the index of the granting entry."""
+
+    counters: Counters = msgspec.field(default_factory=Counters)
+    """The records of split counters, which move with their tokens."""
 
     def record_outcome(self, move: int, outcome: MoveOutcome) -> None:
         """Records how a move ended, and forgets the oldest outcomes beyond MAX_SETTLED."""

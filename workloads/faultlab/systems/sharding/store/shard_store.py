@@ -14,8 +14,8 @@ import msgspec
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind
 from faultlab.systems.raft.errors import BadState
-from faultlab.systems.raft.kv.data.instruction import Op
-from faultlab.systems.raft.kv.data.keyspace import Keyspace, Value
+from faultlab.systems.raft.kv.data.instruction import Op, parse_integer
+from faultlab.systems.raft.kv.data.keyspace import Keyspace
 from faultlab.systems.raft.kv.data.table import INSTRUCTIONS
 from faultlab.systems.raft.kv.snapshot import FrozenStore
 from faultlab.systems.raft.kv.store import KeyValueStore
@@ -24,6 +24,7 @@ from ..placement.intervals import Intervals, difference, intersection, union
 from ..placement.shard_map import GroupId
 from ..placement.space import TokenSpace
 from .chunks import ChunkBuffer
+from .counters import COUNTER_STEPS, Counters
 from .items import export_item, import_item
 from .ownership import (
     IncomingMove,
@@ -46,6 +47,8 @@ ELSEWHERE = "-ELSEWHERE "
 The number of the owning group follows, or 0 if it is unknown.
 """
 MAX_RANGE_KEYS = 5000
+SPLIT_VALUE = 0
+"""Stands for the value of a split counter in the reply to a range read."""
 FIRST_LOG_VERSION = 2
 """The log version of the first release with shards. Every node knows it, so no group has to hear from all of
 its members before it accepts these commands (raft/node/version_gate.py)."""
@@ -58,6 +61,8 @@ _KEYS: dict[int, slice] = {
     **{op: row.keys for op, row in INSTRUCTIONS.items()},
     **dict.fromkeys((Op.MGET, Op.EXISTS), _ALL_ARGUMENTS),
     **dict.fromkeys((Op.TICK, Op.DBSIZE, Op.KEYS, Op.SCAN), _NO_KEYS),
+    **dict.fromkeys(COUNTER_STEPS, slice(1, 2)),
+    Step.PARTS: slice(1, None, 2),
 }
 """The elements of each command that are keys.
 
@@ -131,11 +136,13 @@ class ShardStore(KeyValueStore):
         """
         args = _decode(command)
         op = args[0]
-        if op >= FIRST_STEP:
+        if op in self._queries:
             return self._queries[op](*args[1:])
-        refusal = OLD_MAP if self.has_outdated_map else self._check_ownership(_KEYS[op], args)
+        refusal = OLD_MAP if self.has_outdated_map else self._check_keys(_KEYS[op], args)
         if refusal is not None:
             return refusal
+        if op == Step.PARTS:
+            return list[Result](map(self.ownership.counters.read_part, args[1::2], args[2::2]))
         if op in _LISTINGS and self._has_foreign_keys:
             return self._list_owned_keys(args)
         return super().read(command)
@@ -167,15 +174,22 @@ class ShardStore(KeyValueStore):
         if leases and any(is_blocked_by(key, args) for key in leases):
             return LEASED
         run = _SINGLE_KEY_WRITES.get(op)
-        if run is not None and self.ownership.giving is None and self._owns(args[1]):
+        counters = self.ownership.counters
+        if (
+            run is not None
+            and self.ownership.giving is None
+            and args[1] not in counters.records
+            and self._owns(args[1])
+        ):
             return run(self._data, args)
-        if op >= FIRST_STEP:
+        if op >= FIRST_STEP and op not in COUNTER_STEPS:
             return self._steps[op](*args[1:])
         keys = _KEYS[op]
-        refusal = self._check_ownership(keys, args)
+        refusal = self._check_keys(keys, args)
         if refusal is not None:
             return refusal
-        result = super()._execute_slow_path(args)
+        step = COUNTER_STEPS.get(op)
+        result = super()._execute_slow_path(args) if step is None else step(counters, self._data, *args[1:])
         giving = self.ownership.giving
         if giving is not None:
             for key in args[keys]:
@@ -208,15 +222,14 @@ class ShardStore(KeyValueStore):
 
     # Key ownership.
 
-    def _check_ownership(self, keys: slice, args: list[Any]) -> str | None:
-        """Returns the error reply if any of the command's keys is not served here, or else None."""
-        if self._rule == "serveAnything":
-            return None
+    def _check_keys(self, keys: slice, args: list[Any]) -> str | None:
+        """Returns the error reply if a key of the command is not served here or is split, or else None."""
         owns = self._owns
         for key in args[keys]:
-            if not owns(key):
+            if not owns(key) and self._rule != "serveAnything":
                 return self._redirect(key)
-        return None
+        counters = self.ownership.counters
+        return counters.check(self._data, args, keys) if counters.records else None
 
     def _redirect(self, key: bytes) -> str:
         """Returns the error reply for a key that is not served here: CLOSED during its cutover, and otherwise
@@ -262,8 +275,9 @@ class ShardStore(KeyValueStore):
         self._owns = make_key_filter(self.ownership.space, self.ownership.owned)
 
     def _drop_foreign_keys(self) -> None:
-        """Deletes every key outside the ranges that this group owns."""
+        """Deletes every key and record of a counter outside the ranges that this group owns."""
         owns = self._owns
+        self.ownership.counters = self.ownership.counters.select(owns)
         data = self._data
         for key in [key for key in data if not owns(key)]:
             data.remove(key)
@@ -360,7 +374,9 @@ class ShardStore(KeyValueStore):
                 return self._execute_slow_path(_decode(command))
         return self._get_move_state(move)
 
-    def _apply_finish(self, move: int, number: int, items: list[Item], map_version: int) -> Result:
+    def _apply_finish(
+        self, move: int, number: int, items: list[Item], map_version: int, counters: Any = ()
+    ) -> Result:
         """Imports the incoming move's last changes, takes over its ranges, and returns the move's state."""
         taking = self._get_incoming(move)
         if taking is not None and self._is_new(number, taking):
@@ -371,6 +387,7 @@ class ShardStore(KeyValueStore):
             self._chunks.clear()
             ownership.gone = _remove_ranges(ownership.gone, taking.places)
             ownership.record_outcome(move, "took")
+            ownership.counters.merge(msgspec.convert(counters, Counters))
             ownership.map_version = max(ownership.map_version, map_version)
             self._set_owned(taking.places, move, owned=True)
         return self._get_move_state(move)
@@ -407,10 +424,11 @@ class ShardStore(KeyValueStore):
     # Read leases; ../leases.py describes them.
 
     def _apply_lease(self, key: bytes, holder: str, length_ms: int, map_version: int) -> Result:
-        """Records a lease and returns its length; 0 if the key is not served here or the holder's map is too
-        old.
+        """Records a lease and returns its length; 0 if the key is not served here or is split, or the
+        holder's map is too old.
         """
-        if not self._owns(key) or map_version < self.ownership.map_version:
+        ownership = self.ownership
+        if not self._owns(key) or ownership.counters.is_split(key) or map_version < ownership.map_version:
             return 0
         self.ownership.leases.setdefault(key, {})[self.applied_index] = Lease(holder, length_ms)
         return length_ms
@@ -451,16 +469,21 @@ class ShardStore(KeyValueStore):
             return list[Result](keys)
         rows: list[Result] = []
         for key in keys:
-            rows += (key, _get_string(self._data[key]))
+            rows += (key, SPLIT_VALUE if self.ownership.counters.is_split(key) else self.value(key))
         return rows
 
     def _count_range(self, start: bytes, end: bytes | None, total: bool) -> Result:
-        """Returns the number of keys in the range; with `total`, [number of integer values, their sum]."""
+        """Returns the number of keys in the range.
+
+        With `total`, returns the number of integer values, their sum, and the split counters, which it omits.
+        """
         keys = self._list_range(start, end)
         if not total:
             return len(keys)
-        numbers = [number for key in keys if (number := _parse_integer(self._data[key])) is not None]
-        return [len(numbers), sum(numbers)]
+        is_split = self.ownership.counters.is_split
+        values = (self.value(key) or b"" for key in keys if not is_split(key))
+        numbers = [number for number in map(parse_integer, values) if number is not None]
+        return [len(numbers), sum(numbers), *filter(is_split, keys)]
 
     def _list_range(self, start: bytes, end: bytes | None) -> list[bytes]:
         """Returns the owned keys from `start` up to `end`, in no particular order."""
@@ -489,18 +512,3 @@ def _remove_ranges(
     """Returns the records of `Ownership.gone` with `ranges` cut out of them."""
     remaining = [(difference(intervals, ranges), to) for intervals, to in gone]
     return tuple((intervals, to) for intervals, to in remaining if intervals)
-
-
-def _get_string(value: Value) -> bytes | None:
-    """Returns the value if it is a string, and None for any other type."""
-    return value if isinstance(value, bytes) else None
-
-
-def _parse_integer(value: Value) -> int | None:
-    """Returns the integer in a string value, or None for other text or another type."""
-    if not isinstance(value, bytes):
-        return None
-    try:
-        return int(value)
-    except ValueError:
-        return None

@@ -53,9 +53,27 @@ class Step(IntEnum):
     """This op and RELEASE are sent only to groups whose nodes all support them (versions.py)."""
     RELEASE = 76
     ASK = 80
-    """This op and the following ones are reads."""
     RANGE = 81
     COUNT = 82
+    PARTS = 83
+    """`name, epoch, ...`: reads parts. This op and the following ones belong to counters (counters.py)."""
+    OPEN = 90
+    """`key, parts, map version`"""
+    ADD = 91
+    """`name, epoch, step`"""
+    SEAL = 92
+    """`name, epoch`"""
+    FOLD = 93
+    """`key, epoch, sum of the parts`"""
+    FORGET = 94
+    """`name, map version`"""
+    ABSORB = 95
+    """`key, sum of the legacy parts`"""
+
+
+READ_STEPS = frozenset((Step.ASK, Step.RANGE, Step.COUNT, Step.PARTS))
+CLIENT_STEPS = frozenset((Step.RANGE, Step.COUNT, Step.PARTS, Step.ADD))
+"""The steps that serve a client's command, and so count against a node's capacity."""
 
 
 Item: TypeAlias = tuple[bytes, Any, int]
@@ -106,12 +124,15 @@ def encode_copy(move: int, number: int, copied: bytes | None, items: Sequence[It
     return _encode((Step.COPY, move, number, copied, items))
 
 
-def encode_finish(move: int, number: int, items: Sequence[Item], map_version: int = 0) -> bytes:
+def encode_finish(
+    move: int, number: int, items: Sequence[Item], map_version: int = 0, *counters: Any
+) -> bytes:
     """Encodes the last batch of changes, with which the target starts to own the ranges.
 
-    `map_version` is the minimum map version of the source (see `encode_require_map_version`).
+    `map_version` is the minimum map version of the source (see `encode_require_map_version`). The source's
+    `Counters` follow only if it has ever had any, because older nodes do not expect them.
     """
-    return _encode((Step.FINISH, move, number, items, map_version))
+    return _encode((Step.FINISH, move, number, items, map_version, *counters))
 
 
 def encode_chunk(move: int, number: int, position: int, count: int, data: bytes) -> bytes:

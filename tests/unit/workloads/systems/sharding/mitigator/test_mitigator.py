@@ -214,7 +214,7 @@ def test_what_was_split_is_merged_and_followers_read_no_longer_when_the_heat_has
     assert {shard.readers for shard in store.map.shards.values()} == {0}
 
 
-def test_a_counter_that_is_no_longer_hot_is_written_in_one_place_and_still_added_up():
+def test_a_counter_that_is_no_longer_hot_is_handed_over_to_be_folded():
     capacities = dict.fromkeys(CAPACITIES, 100.0)
     settings = replace(ACT, allow=("subShard",), sub_shardable_keys=("hits",))
     draw = celebrity(0.6, key=b"hits", reads=False, until_s=30)

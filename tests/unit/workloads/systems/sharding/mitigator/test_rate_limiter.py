@@ -12,7 +12,6 @@ from faultlab.systems.sharding.placement.shard_map import Cached, SubSharded
 
 BUDGET = 20
 IN_PARTS = SubSharded(b"hits", 4)
-ONCE_MORE = SubSharded(b"hits", 4, written=False)
 
 
 def test_each_action_is_taken_back_by_its_opposite_and_no_other():
@@ -28,7 +27,7 @@ def test_each_action_is_taken_back_by_its_opposite_and_no_other():
         MergeShard(9, 2),
         SetReaders(3, 0),
         DropRule(Cached(b"k", 500)),
-        SetRule(ONCE_MORE),
+        DropRule(IN_PARTS),
     ]
     for at, (action, before) in enumerate(actions):
         limiter = RateLimiter()

@@ -79,11 +79,10 @@ def test_only_counters_that_the_settings_name_are_counted_in_parts():
     assert proposal.action == SetRule(SubSharded(b"hits", 16))
 
 
-def test_a_counter_that_was_in_parts_gets_the_same_parts_again():
+def test_a_counter_is_not_split_while_it_is_being_folded():
     earlier = SubSharded(b"hits", 4, written=False)
     settings = Mitigation(sub_shardable_keys=("hits",))
-    (proposal,) = proposals("subShard", CELEBRITY, settings, rules=(earlier,))
-    assert proposal.action == SetRule(SubSharded(b"hits", 4))
+    assert proposals("subShard", CELEBRITY, settings, rules=(earlier,)) == []
 
 
 def test_rules_are_bounded():

@@ -129,7 +129,6 @@ class World:
             under = under._replace(memory_limit_bytes=dict(memory_limits).get(name))
             node = ShardNode(config, name, under, EventEmitter(name, clock, "i"), self._broken)
             self.nodes[name] = node
-            node.enable_hot_key_rules()
             scatter_gather = ScatterGather(name, node.router, node.maps, self.loop)
             self.endpoints[name], self.redirecting_endpoints[name] = (
                 ClientEndpoint(scatter_gather, dict),

@@ -3,17 +3,17 @@
 import random
 
 import pytest
+from msgspec.structs import replace
 
-from faultlab.contract.sharding import Partitioning
+from faultlab.contract.sharding import Mitigation, Partitioning
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.placement.shard_map import Scattered, SubSharded
 from faultlab.systems.sharding.router.stored_names import (
-    list_sub_shard_names,
+    list_part_names,
     make_scattered_name,
     to_client_key,
 )
 
-from tests.support.sentences import assert_mentions
 from tests.unit.workloads.systems.sharding.router.shard_world import World
 
 
@@ -47,11 +47,14 @@ def hold_back(world, name):
 class TestSubSharded:
     RULE = SubSharded(b"likes", 8)
 
+    def set_rule(self, old):
+        permitting = Mitigation("act", allow=("subShard",), hot_at=100.0, sub_shardable_keys=("likes",))
+        return changes.set_rule(replace(old, mitigation=permitting), self.RULE)
+
     @pytest.mark.slow
     def test_its_parts_lie_apart_and_are_known_as_the_key(self):
         world = World(shards=4)
-        names = list_sub_shard_names(world.nodes["n0"].maps.current.space, self.RULE)
-        assert names[0] == b"likes"
+        names = list_part_names(world.nodes["n0"].maps.current.space, b"likes", 8)
         assert {to_client_key(name) for name in names} == {b"likes"}
         assert len({world.nodes["n0"].maps.group_of(name) for name in names}) == 4
 
@@ -71,7 +74,7 @@ class TestSubSharded:
         }[who]
         directs = next(name for name, node in world.nodes.items() if node.leads_directory)
         let_go = hold_back(world, ignorant) if ignorant != directs else lambda: None
-        world.order(lambda old: changes.set_rule(old, self.RULE))
+        world.order(self.set_rule)
         acknowledged = sent = 0
 
         def go_on(rounds):
@@ -93,36 +96,9 @@ class TestSubSharded:
         go_on(60)
         assert int(world.nodes[leader_of(world, b"likes")].groups[
             world.nodes["n0"].maps.group_of(b"likes")].store.value(b"likes")) < acknowledged  # fmt: skip
-        world.order(lambda old: changes.set_rule(old, SubSharded(b"likes", 8, written=False)))
+        world.order(lambda old: changes.drop_rule(old, self.RULE))
         go_on(20)
         assert [world.ask("GET", "likes", at=name) for name in world.names] == [b"%d" % sent] * 4
-
-    @pytest.mark.slow
-    @pytest.mark.parametrize("seed", range(3))
-    def test_a_node_with_an_older_map_that_gets_to_lead_serves_nobody(self, seed):
-        """Such a node would mistake the key's own sub-shard for the whole value."""
-        world = World(shards=4, seed=seed)
-        maps = world.nodes["n0"].maps
-        group = maps.group_of(b"likes")
-        leader = leader_of(world, b"likes")
-        ignorant = next(
-            n for n in maps.members_of(group) if n != leader and not world.nodes[n].leads_directory
-        )
-        let_go = hold_back(world, ignorant)
-        world.order(lambda old: changes.set_rule(old, self.RULE))
-        rest(world, 0.5)
-        for _ in range(100):
-            assert isinstance(world.ask("INCR", "likes", at=leader), int)
-        assert int(world.nodes[leader].groups[group].store.value(b"likes")) < 100
-        world.nodes[leader].groups[group].node.core.transfer_leadership(ignorant)
-        world.nodes[leader].groups[group].node.wake()
-        world.wait(lambda: world.nodes[ignorant].groups[group].is_leader)
-        reads = [world.send(name, "GET", "likes") for name in world.names]
-        rest(world, 0.2)
-        assert not any(read.results for read in reads)
-        let_go()
-        world.wait(lambda: all(read.results for read in reads))
-        assert [read.results for read in reads] == [[b"100"]] * len(reads)
 
     @pytest.mark.slow
     def test_a_counter_too_hot_for_one_node_is_served_by_all(self):
@@ -137,8 +113,8 @@ class TestSubSharded:
             return sum(isinstance(answer.results[0], int) for answer in answers) / for_s
 
         before = served(1.5)
-        world.order(lambda old: changes.set_rule(old, self.RULE))
-        served(0.5)
+        world.order(self.set_rule)
+        served(1.5)
         assert before < 70
         assert served(1.5) > 2 * before
 
@@ -149,61 +125,12 @@ class TestSubSharded:
         nodes = maps.members_of(maps.group_of(b"likes"))
         assert leader_of(world, b"likes") == nodes[0]  # so it is never sent elsewhere, and need not ask
         outsider = next(name for name in world.names if name not in nodes)
-        world.order(lambda old: changes.set_rule(old, self.RULE))
+        world.order(self.set_rule)
         for _ in range(80):
             world.ask("INCR", "likes", at=outsider)
             rest(world, 0.02)
         assert world.ask("INCR", "likes", at=outsider) < 40
         assert world.ask("GET", "likes", at=outsider) == b"81"
-
-    @pytest.mark.slow
-    def test_set_and_del_mean_all_of_it(self):
-        world = World(shards=4)
-        world.order(lambda old: changes.set_rule(old, self.RULE))
-        rest(world, 0.1)
-        world.ask("INCR", "likes")
-        rest(world, 0.1)
-        for name in world.names * 4:
-            world.ask("INCR", "likes", at=name)
-        assert world.ask("MGET", "likes", "nobody") == [b"17", None]
-        assert world.ask("SET", "likes", 5) == "+OK"
-        assert world.ask("GET", "likes") == b"5"
-        assert world.ask("DECR", "likes") is not None
-        assert world.ask("MGET", "likes") == [b"4"]
-        assert world.ask("EXISTS", "likes", "nobody") == 1
-        answer = world.ask("APPEND", "likes", "x")
-        assert answer.startswith("-BUSY ")
-        assert_mentions(answer, "counter", "split")
-        assert world.ask("DEL", "likes", "nobody") == 1
-        assert world.ask("GET", "likes") is None
-
-    @pytest.mark.slow
-    @pytest.mark.parametrize("partitioning", [Partitioning(), Partitioning("range", ("g", "n", "t"))])
-    def test_the_store_is_reported_as_if_it_were_one_key(self, partitioning):
-        world = World(shards=4, partitioning=partitioning)
-        world.ask("MSET", "a", 1, "m", 2, "z", 3)
-        world.order(lambda old: changes.set_rule(old, self.RULE))
-        for at in range(60):
-            world.ask("INCR", "likes", at=world.names[at % 4])
-            rest(world, 0.005)
-        names = list_sub_shard_names(world.nodes["n0"].maps.current.space, self.RULE)
-        groups = [g for node in world.nodes.values() for g in node.groups.values() if g.group]
-        assert sum(any(g.store.value(name) for g in groups) for name in names) == 8
-        assert (
-            world.ask("DBSIZE"),
-            world.ask("COUNT", "a", "n"),
-            world.ask("COUNT", "a", "b"),
-        ) == (4, 3, 1)
-        assert (
-            world.ask("SUM"),
-            world.ask("SUM", "b", "n"),
-            world.ask("SUM", "m", ""),
-        ) == (66, 62, 5)
-        assert world.ask("RANGE", "", "", "VALUES")[1] == [
-            *(b"a", b"1", b"likes", b"60", b"m", b"2", b"z", b"3")
-        ]
-        assert sorted(world.ask("KEYS", "*")) == [b"a", b"likes", b"m", b"z"]
-        assert world.ask("KEYS", "l*") == [b"likes"]
 
 
 FROM_100 = Scattered(b"order:", b"order:000100", 16)

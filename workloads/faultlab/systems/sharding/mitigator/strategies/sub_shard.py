@@ -19,30 +19,21 @@ SUB_SHARD_COST = 5
 
 
 def propose_sub_shards(spot: HotSpot, snapshot: LoadSnapshot, settings: Mitigation) -> Iterator[Proposal]:
-    """Proposes sub-sharding the hot node's most-written counter.
-
-    A counter that was sub-sharded before gets the same number of sub-shards again.
-    """
-    earlier_rules = {rule.key: rule for rule in snapshot.rules if isinstance(rule, SubSharded)}
+    """Proposes sub-sharding the hot node's most-written counter, unless that is still being folded."""
+    taken = {rule.key for rule in snapshot.rules if isinstance(rule, SubSharded)}
     counters = [
         key
         for key in snapshot.get_node_hot_keys(spot.node)
-        if key.writes and has_any_prefix(key.key, settings.sub_shardable_keys)
+        if key.writes and key.key not in taken and has_any_prefix(key.key, settings.sub_shardable_keys)
     ]
-    if not counters:
+    if not counters or len(snapshot.rules) >= MAX_RULES:
         return
     hot = max(counters, key=lambda key: key.writes)
-    if hot.key in earlier_rules:
-        parts = earlier_rules[hot.key].parts
-    elif len(snapshot.rules) < MAX_RULES:
-        parts = min(MAX_PARTS, SUB_SHARDS_PER_NODE * len(snapshot.measured))
-    else:
-        return
+    parts = min(MAX_PARTS, SUB_SHARDS_PER_NODE * len(snapshot.measured))
     shift = snapshot.shift_to_all(spot.node, hot.writes)
-    if hot.key not in earlier_rules:
-        # Each read now queries all sub-shards, which adds load to every node.
-        for node in shift:
-            shift[node] += hot.reads * parts / len(shift) - (hot.reads if node == spot.node else 0.0)
+    # Each read now queries all sub-shards, which adds load to every node.
+    for node in shift:
+        shift[node] += hot.reads * parts / len(shift) - (hot.reads if node == spot.node else 0.0)
     yield Proposal(
         mitigation="subShard",
         action=SetRule(SubSharded(hot.key, parts)),

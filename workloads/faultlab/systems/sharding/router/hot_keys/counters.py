@@ -1,174 +1,201 @@
-"""Serves sub-sharded counters (`SubSharded`): each write goes to one sub-shard, and a read adds them up.
+"""Serves split counters (`SubSharded`), whose invariant is in store/counters.py.
 
-The key itself is the first sub-shard and keeps counting, so a node that does not know the rule yet loses
-nothing when it increments. But such a node must not read or set the key alone, and the key's leader refuses
-that (rule_book.py). So a node writes the other sub-shards only if that leader and all read replicas have
-confirmed the rule within CONFIRMATION_TTL_S, and the shard's log records it. A later leader with an older map
-then refuses to serve. Once the counter has cooled (`written` is False), all writes go to the key again, but
-reads still add up.
+Increments rotate over the key and its parts, and return the value of the one that they changed. Every other
+command goes to the key's shard as usual, which refuses it with `SPLIT` if it needs the parts. GET, MGET and
+STRLEN then add them up, and count each increment that runs meanwhile or not. Any other command folds the
+counter, and runs again on the one key. So a node needs the rule only to spread its increments.
 
-A read returns the sum of sub-shards that were read at different times, each at some time after the request.
-INCR and similar commands return the value of the sub-shard that they changed. SET and DEL delete the other
-sub-shards first, which other clients may observe. Commands that need the total before they write are refused.
+A *legacy* counter is one that 0.6.0 split. Its parts are ordinary keys, which no node of this version writes.
+Until the directory has absorbed them (directory/counter_keeper.py), it can only be read and incremented.
 """
 
 from collections.abc import Callable, Mapping
-from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
 from faultlab.runtime.resp.encoder import Result, error_line
-from faultlab.runtime.resp.handler import Kind, Slot
-from faultlab.systems.raft.kv.data.instruction import Op
-from faultlab.systems.sharding.placement.shard_map import SubSharded
+from faultlab.runtime.resp.handler import Kind
+from faultlab.systems.raft.kv.data.instruction import Op, encode
+from faultlab.systems.sharding.directory.controller import MAP_KEY
+from faultlab.systems.sharding.placement.shard_map import DIRECTORY, SubSharded
 from faultlab.systems.sharding.placement.space import TokenSpace
 from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
-from faultlab.systems.sharding.router.multi_key import MultiKeyRequest, RoutingContext
-from faultlab.systems.sharding.router.rule_book import IF_RULE_KNOWN, RULE_APPLIED
-from faultlab.systems.sharding.router.stored_names import list_sub_shard_names
+from faultlab.systems.sharding.router.hot_keys.folding import fold
+from faultlab.systems.sharding.router.multi_key import KeyArgs, MultiKeyRequest, RoutingContext
+from faultlab.systems.sharding.router.router import RoutedRequest
+from faultlab.systems.sharding.router.rule_book import LEGACY_COUNTER, RULE_APPLIED, strip_rule_prefix
+from faultlab.systems.sharding.router.stored_names import list_part_names
+from faultlab.systems.sharding.store.counters import Split, add_up, parse_split
+from faultlab.systems.sharding.store.shard_store import ELSEWHERE, OLD_MAP
+from faultlab.systems.sharding.store.steps import Step
 
-CONFIRMATION_TTL_S = 1.0
-MAX_TRACKED_RULES = 256
+PROBE_INTERVAL_S = 0.25
+"""How often a node that knows no open epoch of a counter asks for one."""
 
-_encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode
 
-_UNSUPPORTED_COMMAND = error_line(
-    "BUSY this counter is split while it is hot, and accepts only GET, EXISTS, INCR, DECR, SET and DEL;"
-    " nothing happened, try again later"
+_NOT_FOLDED = error_line(
+    "TRYAGAIN this counter is split, and could not be folded in time; nothing happened, try again"
 )
-
-
-def add_up(values: list[Any]) -> bytes | None:
-    """Returns the sum of a counter's sub-shards; None if none exists, and the first if any is not
-    an integer."""
-    present = [value for value in values if value is not None]
-    if not present:
-        return None
-    try:
-        return b"%d" % sum(map(int, present))
-    except ValueError:
-        first: bytes = present[0]
-        return first
-
-
-_FAN_OUTS: Mapping[int, tuple[int, Callable[[Any], Result]]] = {
-    Op.GET: (Op.MGET, add_up),
-    Op.MGET: (Op.MGET, lambda values: [add_up(values)]),
-    Op.EXISTS: (Op.EXISTS, lambda number: int(number > 0)),
-    Op.DEL: (Op.DEL, lambda number: int(number > 0)),
+_REPLIES: Mapping[int, Callable[[bytes | None], Result]] = {
+    Op.GET: lambda value: value,
+    Op.MGET: lambda value: [value],
+    Op.STRLEN: lambda value: len(value or b""),
+    Op.EXISTS: lambda value: int(value is not None),
 }
-"""The op to send to all sub-shards and the function that builds the client's reply, by the client's op."""
-_SETS = frozenset((Op.SET, Op.SET_UNTIL, Op.MSET))
+"""The reads that need no fold, each with the function that makes its reply from the counter's value."""
 
 
-class SubShardedCounters:
-    """Serves one node's client requests for sub-sharded counters."""
+class _PartSlot(NamedTuple):
+    """The slot for the reply to an increment of a part."""
+
+    request: RoutedRequest
+    on_refused: Callable[[], None]
+
+    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
+        """Passes the reply on, or has the request sent again if the part did not take the increment."""
+        if result is None:
+            self.on_refused()
+        self.request.resolve(_NOT_FOLDED if result is None else result, member, term)
+
+
+class SplitCounters:
+    """Serves one node's client requests for split counters.
+
+    To have a request sent again, it resolves the request with TRYAGAIN, which the router retries until the
+    request's deadline.
+    """
 
     def __init__(self, shards: RoutingContext) -> None:
         self._shards = shards
-        self._checked_s: dict[SubSharded, float] = {}
-        """When this node last asked the key's servers whether they know each rule."""
-        self._confirmed_s: dict[SubSharded, float] = {}
-        """When the latest check was sent that all of the key's servers confirmed."""
+        self._splits: dict[bytes, Split] = {}
+        """The epoch of each counter that was open when this node last asked."""
+        self._next_probe_s: dict[bytes, float] = {}
+        self._waiting: dict[tuple[bytes, int], list[RoutedRequest]] = {}
+        """The requests that wait for each fold in progress, by key and epoch."""
         self._round_robin = 0
 
-    def handle(self, space: TokenSpace, rule: SubSharded, kind: Kind, command: bytes, slot: Slot) -> None:
-        """Executes one command on a sub-sharded counter, and refuses an unsupported write.
+    @property
+    def _space(self) -> TokenSpace:
+        current = self._shards.maps.current
+        assert current is not None
+        return current.space
 
-        INCR goes to one sub-shard if the rule is confirmed for writes, and otherwise to the key itself.
-        Commands in `_FAN_OUTS` go to all sub-shards, a SET first deletes the other sub-shards, and other
-        reads go to the key itself.
-        """
-        names = list_sub_shard_names(space, rule)
-        args = _decode(command)
-        op = args[0]
-        if op == Op.INCR:
-            name = self._choose_sub_shard(names) if rule.written and self._is_confirmed(rule) else rule.key
-            self._send(kind, _encode((op, name, args[2])), name, slot)
-        elif op in _FAN_OUTS:
-            shard_op, make_reply = _FAN_OUTS[op]
-            self._fan_out(kind, shard_op, names, slot, make_reply)
-        elif op in _SETS:
-            self._set(names, command, slot)
-        elif kind is Kind.READ:
-            self._send(kind, command, rule.key, slot)
-        else:
-            slot.resolve(_UNSUPPORTED_COMMAND, None, None)
-
-    def _is_confirmed(self, rule: SubSharded) -> bool:
-        """Returns whether all servers of the key have recently confirmed the rule, and renews that early."""
-        now_s = self._shards.time_s()
-        if now_s - self._checked_s.get(rule, -CONFIRMATION_TTL_S) >= CONFIRMATION_TTL_S / 4:
-            if len(self._checked_s) > MAX_TRACKED_RULES:
-                self._checked_s.clear()
-                self._confirmed_s.clear()
-            self._checked_s[rule] = now_s
-            self._request_confirmation(rule, now_s)
-        return now_s - self._confirmed_s.get(rule, -CONFIRMATION_TTL_S) < CONFIRMATION_TTL_S
-
-    def _request_confirmation(self, rule: SubSharded, now_s: float) -> None:
-        """Asks each node that serves the key whether it knows the rule; records `now_s` once all confirm."""
-        router = self._shards.router
-        question = IF_RULE_KNOWN + _encode((Op.EXISTS, rule.key))
-        servers = router.find_servers(rule.key)
-        pending = set(servers)
-
-        def on_reply(server: str, result: Result) -> None:
-            if not is_error(result):
-                pending.discard(server)
-                if not pending:
-                    self._confirmed_s[rule] = now_s
-
-        for server in servers:
-            router.read_from_node(server, rule.key, question, CallbackSlot(partial(on_reply, server)))
-
-    def _choose_sub_shard(self, names: tuple[bytes, ...]) -> bytes:
-        """Returns the next of the sub-shard keys in round-robin order."""
+    def increment(self, rule: SubSharded, request: RoutedRequest) -> bool:
+        """Sends an increment to a part; returns False for another command, or if it is the key's turn."""
+        if request.kind is not Kind.WRITE or not rule.written:
+            return False
+        op, *args = _decode(request.command)
+        if op != Op.INCR:
+            return False
+        split = self._splits.get(rule.key)
+        if split is None:
+            self._probe(rule.key)
+            return False
         self._round_robin += 1
-        return names[self._round_robin % len(names)]
+        index = self._round_robin % split.parts
+        if not index:
+            return False
+        name = list_part_names(self._space, split.key, split.parts)[index - 1]
+        # A part that is full needs a fold, and so does one that was sealed by a node which then crashed.
+        slot = _PartSlot(request, lambda: self._fold(split))
+        command = RULE_APPLIED + encode((Step.ADD, name, split.epoch, args[1]))
+        self._shards.router.submit(Kind.WRITE, command, name, slot)
+        return True
 
-    def _send(self, kind: Kind, command: bytes, name: bytes, slot: Slot) -> None:
-        """Routes a command to the shard of key `name`, marked so that the rule is not applied again."""
-        self._shards.router.submit(kind, RULE_APPLIED + command, name, slot)
+    def on_split(self, request: RoutedRequest, split: Split) -> None:
+        """Continues a request that the key's shard has refused because the counter is split."""
+        make_reply = _REPLIES.get(_decode(strip_rule_prefix(request.command))[0])
+        if make_reply is None:
+            self._fold(split, request)
+            return
+        if request.is_multi_key:
+            request.slot.resolve(f"{ELSEWHERE}0", None, None)  # Its sender then reads the keys one by one.
+            return
 
-    def _fan_out(
-        self, kind: Kind, op: int, names: tuple[bytes, ...], slot: Slot, make_reply: Callable[[Any], Result]
+        def on_values(values: list[Any]) -> None:
+            if None in values:
+                self._fold(split, request)
+            else:
+                request.resolve(make_reply(b"%d" % (split.base + sum(values))), None, None)
+
+        names = list_part_names(self._space, split.key, split.parts)
+        self._read(Step.PARTS, [(name, split.epoch) for name in names], request, on_values)
+
+    def handle_legacy(self, rule: SubSharded, request: RoutedRequest) -> None:
+        """Increments the key of a legacy counter, or adds up its parts. Other commands have to wait."""
+        router = self._shards.router
+        maps = self._shards.maps
+        op = _decode(request.command)[0]
+        if op == Op.INCR:
+            router.submit(Kind.WRITE, RULE_APPLIED + request.command, rule.key, request)
+            return
+        if op not in _REPLIES:
+            request.resolve(error_line(f"TRYAGAIN {LEGACY_COUNTER}; nothing happened, try again"), None, None)
+            return
+
+        def on_values(values: list[Any]) -> None:
+            # The sum is right only if the directory had not begun to absorb the parts when they were read.
+            def on_map(encoded: Result) -> None:
+                if isinstance(encoded, bytes):
+                    maps.adopt(encoded)
+                    assert maps.current is not None
+                    if maps.current.counted_since.get(rule.key):
+                        request.resolve(_REPLIES[op](add_up(values)), None, None)
+                        return
+                request.resolve(OLD_MAP, None, None)
+
+            router.send_internal(DIRECTORY, Kind.READ, encode((Op.GET, MAP_KEY)), CallbackSlot(on_map))
+
+        names = (rule.key, *list_part_names(self._space, rule.key, rule.parts))
+        self._read(Op.MGET, [(name,) for name in names], request, on_values)
+
+    def _read(
+        self, op: int, key_args: list[KeyArgs], request: RoutedRequest, on_values: Callable[[list[Any]], None]
     ) -> None:
-        """Sends `op` for all sub-shards, and replies with `make_reply` of the merged result, or with the
-        error.
+        """Reads stored names for a request, which gets the error if a shard fails."""
+
+        def on_reply(result: Any) -> None:
+            if is_error(result):
+                request.slot.resolve(result, None, None)
+            else:
+                on_values(result)
+
+        slot = CallbackSlot(on_reply)
+        MultiKeyRequest(self._shards, Kind.READ, op, key_args, slot, rule_applied=True).start()
+
+    def _probe(self, key: bytes) -> None:
+        """Asks for the key's open epoch if that is due, and forgets the counters that have no rule left.
+
+        The question is internal, so that it skips the queue of a node that the counter overloads.
         """
+        now_s = self._shards.time_s()
+        if now_s < self._next_probe_s.get(key, now_s):
+            return
+        self._next_probe_s[key] = now_s + PROBE_INTERVAL_S
+        for dropped in self._next_probe_s.keys() - self._shards.router.rule_book.counters.keys():
+            del self._next_probe_s[dropped]
+            self._splits.pop(dropped, None)
 
         def on_reply(result: Result) -> None:
-            slot.resolve(result if is_error(result) else make_reply(result), None, None)
+            split = parse_split(result)
+            if split is not None and key in self._next_probe_s:
+                self._splits[key] = split
 
-        MultiKeyRequest(
-            self._shards, kind, op, [(name,) for name in names], CallbackSlot(on_reply), rule_applied=True
-        ).start()
+        self._shards.router.submit_internal(Kind.READ, encode((Op.STRLEN, key)), key, CallbackSlot(on_reply))
 
-    def _set(self, names: tuple[bytes, ...], command: bytes, slot: Slot) -> None:
-        """Deletes the other sub-shards, and then runs the SET on the key itself.
+    def _fold(self, split: Split, *requests: RoutedRequest) -> None:
+        """Folds an epoch unless this node is doing so already, and then has the requests sent again."""
+        self._splits.pop(split.key, None)
+        epoch = (split.key, split.epoch)
+        if epoch in self._waiting:
+            self._waiting[epoch] += requests
+            return
+        self._waiting[epoch] = list(requests)
 
-        A failed deletion skips the SET, and a SET that fails after something was deleted is answered with
-        UNKNOWN.
-        """
+        def on_done() -> None:
+            for request in self._waiting.pop(epoch):
+                request.resolve(_NOT_FOLDED, None, None)
 
-        def on_deleted(result: Result) -> None:
-            if is_error(result):
-                slot.resolve(result, None, None)
-                return
-
-            def on_set(set_result: Result) -> None:
-                if result and isinstance(set_result, str) and is_error(set_result):
-                    set_result = error_line(
-                        f"UNKNOWN the old value was partly deleted and no new one was set: {set_result}"
-                    )
-                slot.resolve(set_result, None, None)
-
-            self._send(Kind.WRITE, command, names[0], CallbackSlot(on_set))
-
-        others = [(name,) for name in names[1:]]
-        MultiKeyRequest(
-            self._shards, Kind.WRITE, Op.DEL, others, CallbackSlot(on_deleted), rule_applied=True
-        ).start()
+        fold(self._shards.router, self._space, split, on_done)

@@ -7,7 +7,7 @@ from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.placement.shard_map import SubSharded
 from faultlab.systems.sharding.router.hot_keys import scattering
 from faultlab.systems.sharding.router.hot_keys.cache import HotKeyCache
-from faultlab.systems.sharding.router.hot_keys.counters import SubShardedCounters
+from faultlab.systems.sharding.router.hot_keys.counters import SplitCounters
 from faultlab.systems.sharding.router.multi_key import RoutingContext
 from faultlab.systems.sharding.router.router import RoutedRequest, Router
 
@@ -19,7 +19,8 @@ class HotKeyDispatcher:
         self._router = router
         self._maps = maps
         self._cache = cache
-        self._counters = SubShardedCounters(RoutingContext(router, maps, timer.time))
+        self._counters = SplitCounters(RoutingContext(router, maps, timer.time))
+        router.on_split = self._counters.on_split
 
     def handle(self, request: RoutedRequest) -> bool:
         """Handles a single-key request if a rule applies to it; returns whether one did.
@@ -36,7 +37,7 @@ class HotKeyDispatcher:
         book = self._router.rule_book
         rule = book.find_relocating_rule(key)
         if isinstance(rule, SubSharded):
-            self._counters.handle(current.space, rule, kind, command, request.slot)
+            self._counters.handle_legacy(rule, request)
         elif rule is not None and rule.pending:
             request.resolve(scattering.PENDING, None, None)
         elif rule is not None:
@@ -44,5 +45,5 @@ class HotKeyDispatcher:
         elif request.may_use_cache and kind is Kind.READ and key in book.cached and not is_stamped(command):
             self._cache.read(current, book.cached[key], command, request.slot)
         else:
-            return False
+            return key in book.counters and self._counters.increment(book.counters[key], request)
         return True

@@ -78,13 +78,10 @@ def remove_filters(args: list[Any]) -> list[Any]:
     return [Op.SCAN, args[1], b"*", *args[3:5], None]
 
 
-def restore_client_keys(
-    args: list[Any], result: Any, keep_name: Callable[[bytes], bool] = lambda _name: True
-) -> Result:
+def restore_client_keys(args: list[Any], result: Any) -> Result:
     """Converts the result of `remove_filters(args)` into the reply to `args`.
 
-    Maps the stored names that `keep_name` accepts back to the client's keys, and applies the pattern and
-    prefixes.
+    Maps the stored names back to the client's keys, and applies the pattern and prefixes.
     """
     if isinstance(result, str):
         return result
@@ -93,6 +90,6 @@ def restore_client_keys(
     matches = compile_glob(pattern).fullmatch
     allowed_prefixes = (b"",) if prefixes is None else tuple(prefixes)
     names = result if args[0] == Op.KEYS else result[1]
-    keys = dict.fromkeys(map(to_client_key, filter(keep_name, names)))
+    keys = dict.fromkeys(map(to_client_key, names))
     matching: list[Result] = [key for key in keys if key.startswith(allowed_prefixes) and matches(key)]
     return matching if args[0] == Op.KEYS else [result[0], matching]

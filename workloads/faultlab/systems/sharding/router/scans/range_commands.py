@@ -1,26 +1,26 @@
 """The RANGE, COUNT and SUM commands over a key range that may span shards."""
 
 from collections.abc import Callable, Collection, Sequence
-from functools import partial
 from itertools import chain
 from typing import Any, Final, TypeAlias
 
 from faultlab.runtime.resp.encoder import Result, error_line
-from faultlab.runtime.resp.handler import Kind, Slot
-from faultlab.systems.raft.kv.data.instruction import Op
+from faultlab.runtime.resp.handler import Slot
+from faultlab.systems.raft.kv.data.instruction import Op, encode, parse_integer
 from faultlab.systems.sharding.availability import make_unavailable_error
 from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval
 from faultlab.systems.sharding.placement.shard_map import GroupId
 from faultlab.systems.sharding.placement.space import TokenSpace, prefix_end
-from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
+from faultlab.systems.sharding.router.continuation import CallbackSlot, gather, is_error
 from faultlab.systems.sharding.router.covering import TOO_LARGE
-from faultlab.systems.sharding.router.multi_key import MultiKeyRequest, RoutingContext
+from faultlab.systems.sharding.router.multi_key import RoutingContext
 from faultlab.systems.sharding.router.scans.range_read import QueryShards, RangeRead, RangeResult
 from faultlab.systems.sharding.router.scans.ranges import END_CURSOR, add_stats, make_cursor, merge_into_page
 from faultlab.systems.sharding.router.scans.shard_scan import ShardReplies
-from faultlab.systems.sharding.router.scans.stored_ranges import CounterCorrections, find_stored_ranges
+from faultlab.systems.sharding.router.scans.stored_ranges import find_stored_ranges
 from faultlab.systems.sharding.router.stored_names import is_derived_name, to_client_key
 from faultlab.systems.sharding.store import steps
+from faultlab.systems.sharding.store.shard_store import SPLIT_VALUE
 
 NOT_CONFINED: Final = error_line(
     "NOPERM this user may only read keys with certain prefixes: give a START and an END within one of them"
@@ -66,7 +66,7 @@ class RangeCommands:
     ) -> None:
         """Responds with the number of keys in the range, or with `total` the sum of their integer values.
 
-        A sub-sharded counter counts as one key, and a result beyond 64 bits is an error.
+        A result beyond 64 bits is an error.
         """
         queried: set[GroupId] = set()
 
@@ -75,22 +75,30 @@ class RangeCommands:
             for replies in replies_by_piece:
                 queried.update(replies)
                 shard_results += replies.values()
-            # For a sum, each shard replies with [number of integer values, their sum].
-            number = sum(shard_sum for _, shard_sum in shard_results) if total else sum(shard_results)
+            if not total:
+                respond(sum(shard_results), queried)
+                return
 
-            def add_corrections(corrections: CounterCorrections, values: Sequence[Any]) -> None:
-                result = number + corrections.compute_correction(values, start, end, total=total)
+            def on_totals(totals: list[Any]) -> None:
+                result = sum(reply[1] for reply in shard_results)
+                result += sum(parse_integer(value or b"") or 0 for value in totals)
                 respond(result if abs(result) < 2**63 else TOO_LARGE, queried)
 
-            self._read_counters(space, add_corrections, respond)
+            # Each shard replies with the number of its integer values, their sum, and its split counters.
+            self._read_counters(
+                list(chain.from_iterable(reply[2:] for reply in shard_results)), on_totals, respond
+            )
 
         def query(piece: Interval, on_replies: Callable[[ShardReplies | str], None]) -> None:
             # With range partitioning a key is its own token, so only the overlapping shards are queried.
             region = piece if space.kind == "keys" else EVERYTHING[0]
             self._query_shards(region, steps.encode_count(piece.start, piece.end, total), on_replies)
 
-        _query_all(
-            find_stored_ranges(space, self._shards.router.rule_book, start, end), query, on_counted, respond
+        gather(
+            find_stored_ranges(space, self._shards.router.rule_book, start, end),
+            query,
+            on_counted,
+            lambda error: respond(error, ()),
         )
 
     def _read_range(
@@ -117,81 +125,39 @@ class RangeCommands:
                 columns.append((client_rows, result.next is not None))
             page = merge_into_page(columns, limit)
 
-            def add_counters(corrections: CounterCorrections, response: Sequence[Any]) -> None:
-                rows = {row[0]: row for row in page.rows if not is_derived_name(row[0])}
-                inside = Interval(start, end if page.next is None else page.next)
-                for key, total in corrections.compute_totals(response).items():
-                    if inside.contains(key):
-                        rows.pop(key, None)
-                        if total is not None:
-                            rows[key] = [key, total] if values else [key]
-                keys = sorted(rows)
-                next_key = page.next
-                if len(keys) > limit:
-                    next_key = keys[limit]
-                cursor = END_CURSOR if next_key is None else make_cursor(next_key)
-                fields = list(chain.from_iterable(rows[key] for key in keys[:limit]))
-                respond([cursor, fields], queried)
+            counters = [row for row in page.rows if row[-1] == SPLIT_VALUE]
 
-            self._read_counters(space, add_counters, respond)
+            def on_totals(totals: list[Any]) -> None:
+                for row, total in zip(counters, totals, strict=True):
+                    row[-1] = total
+                cursor = END_CURSOR if page.next is None else make_cursor(page.next)
+                deleted = [row for row in counters if row[-1] is None]
+                rows = (row for row in page.rows if row not in deleted)
+                respond([cursor, list(chain.from_iterable(rows))], queried)
 
-        _query_all(intervals, query, on_results, respond)
+            self._read_counters([row[0] for row in counters], on_totals, respond)
+
+        gather(intervals, query, on_results, lambda error: respond(error, ()))
 
     def _read_counters(
-        self,
-        space: TokenSpace,
-        on_values: Callable[[CounterCorrections, Sequence[Any]], None],
-        respond: Respond,
+        self, keys: Sequence[bytes], on_values: Callable[[list[Any]], None], respond: Respond
     ) -> None:
-        """Reads the sub-shards of all sub-sharded counters, if any, and passes their values to `on_values`.
+        """Reads the whole values of the counters that the shards have reported as split."""
 
-        An error goes to `respond` instead.
-        """
-        corrections = CounterCorrections(space, self._shards.router.rule_book)
-        if not corrections.key_args:
-            on_values(corrections, ())
-            return
+        def read(key: bytes, on_reply: Callable[[Any], None]) -> None:
+            self._shards.router.submit_uncached(encode((Op.MGET, key)), key, CallbackSlot(on_reply))
 
-        def on_reply(result: Any) -> None:
-            if is_error(result):
-                respond(result, ())
-            else:
-                on_values(corrections, result)
-
-        MultiKeyRequest(
-            self._shards, Kind.READ, Op.MGET, corrections.key_args, CallbackSlot(on_reply), rule_applied=True
-        ).start()
+        gather(
+            keys,
+            read,
+            lambda replies: on_values([value for (value,) in replies]),
+            lambda error: respond(error, ()),
+        )
 
 
 def _restore_client_keys(rows: list[list[Any]]) -> list[list[Any]]:
     """Returns the rows with each stored key converted back to the key that clients use."""
     return [[to_client_key(row[0]), *row[1:]] for row in rows]
-
-
-def _query_all(
-    intervals: Sequence[Interval],
-    query: Callable[[Interval, Callable[[Any], None]], None],
-    on_results: Callable[[Sequence[Any]], None],
-    respond: Respond,
-) -> None:
-    """Queries all intervals concurrently, and passes the results to `on_results` in the same order.
-
-    If any query fails, `respond` gets the first error instead.
-    """
-    results: dict[int, Any] = {}
-
-    def on_result(index: int, result: Any) -> None:
-        results[index] = result
-        if len(results) < len(intervals):
-            return
-        error = next((outcome for outcome in results.values() if isinstance(outcome, str)), None)
-        if error is None:
-            on_results([results[position] for position in range(len(intervals))])
-        else:
-            respond(error, ())
-
-    for position, piece in enumerate(intervals):
-        query(piece, partial(on_result, position))
 
 
 def _is_within_one_prefix(start: bytes, end: bytes | None, prefixes: list[bytes]) -> bool:

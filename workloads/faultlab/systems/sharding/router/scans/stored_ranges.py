@@ -1,14 +1,12 @@
 """Locates the keys of a range while rules store some of them under other names (stored_names.py)."""
 
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Iterator
 
 from faultlab.systems.sharding.placement.intervals import Interval, difference, union
 from faultlab.systems.sharding.placement.shard_map import Scattered
 from faultlab.systems.sharding.placement.space import TokenSpace, prefix_end
-from faultlab.systems.sharding.router.hot_keys.counters import add_up
 from faultlab.systems.sharding.router.rule_book import RuleBook
-from faultlab.systems.sharding.router.stored_names import list_sub_shard_names, make_prefix
+from faultlab.systems.sharding.router.stored_names import make_prefix
 
 
 def find_stored_ranges(space: TokenSpace, book: RuleBook, start: bytes, end: bytes | None) -> list[Interval]:
@@ -40,58 +38,3 @@ def _find_scattered_ranges(
         prefix = make_prefix(space, index, rule.parts)
         if last is None or first < last:
             yield Interval(prefix + first, prefix_end(prefix) if last is None else prefix + last)
-
-
-class CounterCorrections:
-    """Corrects range results for sub-sharded counters, given the values of all their sub-shards."""
-
-    def __init__(self, space: TokenSpace, book: RuleBook) -> None:
-        self._names = [(key, list_sub_shard_names(space, rule)) for key, rule in book.counters.items()]
-        self.key_args: list[tuple[bytes]] = []
-        """The sub-shards to read, in the form that `MultiKeyRequest` takes."""
-        for _, names in self._names:
-            self.key_args += [(name,) for name in names]
-
-    def compute_correction(
-        self, values: Sequence[Any], start: bytes, end: bytes | None, *, total: bool
-    ) -> int:
-        """Returns what to add to the count or sum of a range, so that each counter is one key with its total.
-
-        `values` are those of `key_args`. `total` selects the sum instead of the count.
-        """
-        inside = Interval(start, end)
-        correction = 0
-        offset = 0
-        for key, names in self._names:
-            sub_shard_values = values[offset : offset + len(names)]
-            offset += len(names)
-            weights = [_get_contribution(value, total=total) for value in sub_shard_values]
-            reported = sum(
-                weight for name, weight in zip(names, weights, strict=True) if inside.contains(name)
-            )
-            true_weight = sum(weights) if total else int(any(weights))
-            correction += (true_weight if inside.contains(key) else 0) - reported
-        return correction
-
-    def compute_totals(self, values: Sequence[Any]) -> dict[bytes, bytes | None]:
-        """Returns each counter's total from the values of `key_args`; None for a counter that does
-        not exist."""
-        totals: dict[bytes, bytes | None] = {}
-        offset = 0
-        for key, names in self._names:
-            totals[key] = add_up(list(values[offset : offset + len(names)]))
-            offset += len(names)
-        return totals
-
-
-def _get_contribution(value: Any, *, total: bool) -> int:
-    """Returns what a stored value contributes: 1 to a count, or with `total` its integer to a sum.
-
-    A missing value contributes 0, and so does a non-integer to a sum.
-    """
-    if value is None:
-        return 0
-    try:
-        return int(value) if total else 1
-    except ValueError:
-        return 0
