@@ -2,8 +2,10 @@
 
 import pytest
 
+from faultlab.systems.raft.kv.data.keyspace import Keyspace
 from faultlab.systems.raft.kv.growth import OUT_OF_MEMORY
 from faultlab.systems.sharding.directory import changes
+from faultlab.systems.sharding.store.chunks import ChunkBuffer
 
 from tests.unit.workloads.systems.sharding.router.shard_world import World
 
@@ -81,3 +83,11 @@ def test_a_move_waits_while_it_would_overfill_its_target():
     assert world.ask("DEL", *keys[10:]) == 20
     world.wait(lambda: maps.current.shards[shard].nodes == nodes, 20)
     assert world.ask("EXISTS", *keys) == 10
+
+
+def test_chunks_in_a_snapshot_do_not_stay_counted_as_data():
+    chunks = ChunkBuffer()
+    chunks.add(0, 2, VALUE)
+    data = Keyspace(chunks.add_to_snapshot({}))
+    ChunkBuffer().restore_from(data)
+    assert data.used_bytes == 0

@@ -1,7 +1,7 @@
 """Collects the chunks of a step that is too long for one log entry. Part of a shard's replicated state."""
 
 from faultlab.systems.raft.kv.data.instruction import MAX_KEY_BYTES
-from faultlab.systems.raft.kv.data.keyspace import Data, ListValue
+from faultlab.systems.raft.kv.data.keyspace import Data, Keyspace, ListValue
 from faultlab.systems.raft.kv.data.lists import size_of
 
 _SNAPSHOT_KEY = bytes(2 * MAX_KEY_BYTES)
@@ -41,7 +41,7 @@ class ChunkBuffer:
             return data
         return {**data, _SNAPSHOT_KEY: ListValue(self._chunks.copy(), size_of(self._chunks), 0)}
 
-    def restore_from(self, data: Data) -> None:
+    def restore_from(self, data: Keyspace) -> None:
         """Restores the pending chunks from a snapshot's data, and removes them from it."""
-        saved = data.pop(_SNAPSHOT_KEY, None)
+        saved = data.remove(_SNAPSHOT_KEY)
         self._chunks = saved.items.copy() if isinstance(saved, ListValue) else []
