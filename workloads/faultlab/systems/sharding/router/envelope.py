@@ -9,6 +9,7 @@ from faultlab.systems.raft.kv.command_validation import is_read
 from ..placement.shard_map import GroupId
 from ..store.steps import CLIENT_STEPS, FIRST_STEP, READ_STEPS, Step
 from .covering import COVERED, decode_covered_read
+from .keys import read_op
 from .rule_book import strip_rule_prefix
 
 _HEAD = struct.Struct("<BH")
@@ -64,8 +65,8 @@ def validate_request(data: bytes) -> Kind:
         if kind is not Kind.READ:
             raise ValueError("a range read that is not marked as a read")
         return kind
-    op = command[1]
-    if FIRST_STEP <= op < 128 and command[0] < 0xA0:
+    op = read_op(command)
+    if FIRST_STEP <= op < 128:
         is_allowed = op in (_STEPS if is_internal else CLIENT_STEPS)
         if not is_allowed or (kind is Kind.READ) != (op in READ_STEPS):
             raise ValueError(f"invalid move step {op}")

@@ -6,8 +6,9 @@ from faultlab.systems.raft.kv.data.instruction import Op
 
 _BIN_8 = 0xC4
 _BIN_16 = 0xC5
-_FIXED_ARRAY_END = 0xA0
 _ARRAY_16 = 0xDC
+_HEADER_BYTES = {**dict.fromkeys(range(0x90, 0xA0), 1), _ARRAY_16: 3, 0xDD: 5}
+"""The length of MessagePack's array headers, by their first byte."""
 _KEY_STRIDES = {Op.MGET: 1, Op.EXISTS: 1, Op.DEL: 1, Op.MSET: 2}
 """Multi-key commands, with the stride between their keys."""
 
@@ -25,15 +26,13 @@ def first_key(command: bytes) -> bytes:
     return command[offset + 5 : offset + 5 + int.from_bytes(command[offset + 1 : offset + 5])]
 
 
+def read_op(command: bytes) -> int:
+    """Returns a command's op, which is the array's first element; 0 for data that has none."""
+    offset = _HEADER_BYTES.get(command[0], len(command))
+    return command[offset] if offset < len(command) else 0
+
+
 def all_keys(command: bytes) -> list[bytes]:
     """Returns all keys of a command, in order."""
-    # The op is the array's first element. MessagePack's array header takes 1, 3 or 5 bytes.
-    head = command[0]
-    if head < _FIXED_ARRAY_END:
-        op = command[1]
-    elif head == _ARRAY_16:
-        op = command[3]
-    else:
-        op = command[5]
-    stride = _KEY_STRIDES.get(op)  # type: ignore[call-overload]
+    stride = _KEY_STRIDES.get(read_op(command))  # type: ignore[call-overload]
     return [first_key(command)] if stride is None else _decode(command)[1::stride]

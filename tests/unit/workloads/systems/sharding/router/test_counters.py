@@ -27,8 +27,8 @@ PERMITTING = Mitigation("act", allow=("subShard",), hot_at=100.0, sub_shardable_
 class Store(World):
     """Four nodes with the counter `hits`."""
 
-    def __init__(self, **options):
-        super().__init__(shards=4, **options)
+    def __init__(self, shards=4, **options):
+        super().__init__(shards=shards, **options)
         self.order(lambda old: changes.next_version(old, mitigation=PERMITTING))
 
     @property
@@ -102,6 +102,15 @@ def test_reads_see_the_whole_counter_and_leave_it_split(store):
     assert [store.ask(*read.split()) for read in reads] == replies
     assert store.counters.is_split(b"hits")
     assert store.counters.records[b"hits"].epoch == epoch
+
+
+def test_many_parts_on_one_shard_are_read_in_one_request():
+    store = Store(shards=1)
+    store.ask("SET", "hits", 0)
+    store.order(lambda old: changes.set_rule(old, SubSharded(b"hits", 16)))
+    store.wait(lambda: store.counters.is_split(b"hits"))
+    store.count(40)
+    assert [store.ask("GET", "hits", at=name) for name in store.names] == [b"40"] * 4
 
 
 @pytest.mark.parametrize("value", ["abc", "007", INT64_MAX])
