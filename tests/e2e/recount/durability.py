@@ -27,7 +27,9 @@ def _reads_are_weak(run: Run) -> bool:
     load, _, spec, _ = _settings(run)
     mitigator = spec.get("mitigator", {})
     caches = mitigator.get("mode") == "act" and "cache" in (mitigator.get("allow") or ["cache"])
-    return caches or spec.get("reads") == "stale" or load.get("reads") == "serializable"
+    # Runs from before the field had only the stale cache.
+    caches_stale = caches and mitigator.get("cacheMode", "ttl") == "ttl"
+    return caches_stale or spec.get("reads") == "stale" or load.get("reads") == "serializable"
 
 
 def _copies_may_lag(run: Run) -> bool:
