@@ -182,12 +182,14 @@ def test_the_mitigator_relieves_the_hot_node_while_it_is_switched_on(world_lab: 
 
     switch_mitigator("act")
     wait_until(
-        lambda: any(decision.get("cure") == "cache" for decision in get_status().get("decisions", [])),
+        lambda: any(rule["cure"] == "cache" for rule in get_status()["rulesInForce"]),
         "the hot key is cached",
         WITHIN_S,
     )
     wait_until(lambda: count_refused_per_second() < 2, "the hot node has cooled down", WITHIN_S)
-    switch_mitigator("off")
+    assert any(decision.get("cure") == "cache" for decision in get_status()["decisions"])
+    switch_mitigator("observe")
+    wait_until(lambda: not get_status()["rulesInForce"], "the rules are withdrawn", WITHIN_S)
     wait_until(lambda: count_refused_per_second() > 10, "the hot spot is back", WITHIN_S)
 
     inject(world_lab, namespace, "sharding-partition")

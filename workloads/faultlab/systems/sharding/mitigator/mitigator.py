@@ -27,7 +27,16 @@ from faultlab.contract.sharding import Mitigation, MitigationKind
 
 from ..placement.shard_map import ShardMap
 from .choice import choose_mitigation, explain_no_action, explain_refusal
-from .contract import Action, Decision, HotSpot, MoveShard, NodeSample, SetReaders, TransferLeadership
+from .contract import (
+    Action,
+    Decision,
+    DropRule,
+    HotSpot,
+    MoveShard,
+    NodeSample,
+    SetReaders,
+    TransferLeadership,
+)
 from .detect import diagnose, find_hot_spots
 from .load_snapshot import LoadSnapshot
 from .pending_actions import ACTION_TIMEOUT_S, OBSERVED_ACTION_TIMEOUT_S, PendingActions
@@ -231,16 +240,16 @@ class Mitigator:
     def _report_no_action(self, now_s: float, snapshot: LoadSnapshot, hot: _HotNode) -> Decision | None:
         """Returns a decision that explains why nothing helps the node; None if no such report is due.
 
-        A report is due after a delay and then at intervals, while the node is hot. Unless a setting is in the
-        way, it also waits for pending actions and for the budget of moves, since these may still help.
+        A report is due after a delay and then at intervals, while the node is hot and no action is under way.
+        Unless a setting is in the way, it also waits for observed actions and for the budget of moves.
         """
         settings = self.settings
         if hot.no_action_since_s is None:
             hot.no_action_since_s = now_s
         if now_s - hot.no_action_since_s < NO_ACTION_NOTICE_DELAY_S:
             return None
-        if hot.spot.heat < settings.hot_at:
-            return None  # The node is only warm by now.
+        if hot.spot.heat < settings.hot_at or (hot.actions and settings.mode == "act"):
+            return None  # The node is only warm by now, or earlier actions may still help.
         if (
             hot.no_action_reported_s is not None
             and now_s - hot.no_action_reported_s < NO_ACTION_NOTICE_INTERVAL_S
@@ -255,14 +264,17 @@ class Mitigator:
 
     def _revert(self, now_s: float, snapshot: LoadSnapshot) -> list[Decision]:
         """Returns at most one decision that undoes an old mitigation which is no longer needed, and records
-        its action. Returns none while a node is hot, and skips reversals and actions that the rate limits
-        forbid.
+        its action. Skips reversals and actions that the rate limits forbid.
+
+        While a node is hot, it only drops rules that carry no load, such as the cache of a key whose writes
+        have made it useless, and keep its node hot.
         """
         # The reverter measures how long each mitigation has been idle, so it runs even while a node is hot.
         reverts = self._reverter.find_reverts(now_s, snapshot, self.settings.cool_at, self.readers)
-        if self._hot_nodes:
-            return []
         for revert in reverts:
+            is_useless_rule = isinstance(revert.action, DropRule) and not any(revert.shift.values())
+            if self._hot_nodes and not is_useless_rule:
+                continue
             if self._rate_limiter.is_reversal(revert.action, now_s):
                 continue
             if self._rate_limiter.is_allowed(revert.action, now_s, self.settings.moves_per_minute):

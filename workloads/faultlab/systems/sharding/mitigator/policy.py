@@ -67,7 +67,11 @@ def is_cacheable(key: bytes, rules: Iterable[KeyRule]) -> bool:
 
 def list_rules_in_force(shard_map: ShardMap) -> list[RuleInForce]:
     """Returns the map's key rules, and then the shards that have more read replicas than the spec sets."""
-    rules = [_describe_key_rule(rule, shard_map.mitigation) for rule in shard_map.rules]
+    rules = [
+        _describe_key_rule(rule, shard_map.mitigation)
+        for rule in shard_map.rules
+        if not (isinstance(rule, Scattered) and rule.pending)
+    ]
     for shard, placement in sorted(shard_map.shards.items()):
         extra_readers = placement.readers - shard_map.readers
         if extra_readers > 0:

@@ -11,6 +11,7 @@ from ..placement.shard_map import Cached, ShardId, SubSharded
 from . import formatting
 from .contract import Action, DropRule, MergeShard, SetReaders
 from .load_snapshot import MIN_Z_SCORE, LoadSnapshot
+from .strategies.cache import estimate_cache_hits
 
 MIN_IDLE_S = 60.0
 """How long a mitigation must have been unnecessary before it is reverted."""
@@ -89,11 +90,14 @@ def _propose_reverts(
     for rule in snapshot.map.rules:
         if isinstance(rule, Cached):
             reads = snapshot.get_key_reads(rule.key)
-            shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), reads)
-            key = formatting.format_key(rule.key)
-            yield Revert(
-                DropRule(rule), shift, f"{key} is read {reads:.0f} times a second: its leader answers again"
+            writes = snapshot.get_key_writes(rule.key)
+            hits = estimate_cache_hits(reads, writes, len(snapshot.measured), snapshot.map.mitigation)
+            shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), hits)
+            explanation = (
+                f"{formatting.format_key(rule.key)} has {reads:.0f} reads and {writes:.0f} writes a second: "
+                "its leader answers again"
             )
+            yield Revert(DropRule(rule), shift, explanation)
         elif isinstance(rule, SubSharded) and rule.written:
             writes = snapshot.get_key_writes(rule.key)
             shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), writes)

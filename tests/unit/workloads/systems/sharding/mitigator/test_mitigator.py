@@ -94,6 +94,18 @@ def configure(store, **changes):
     store.mitigator.configure(store.settings)
 
 
+def test_a_refusal_names_the_key_and_the_settings_and_is_repeated_when_they_change():
+    draw = celebrity(0.6, key=b"096c179b-c0", reads=False)
+    store = SimulatedStore(make_map(CAPACITIES), draw, rate=1_000).run(20)
+    configure(store, allow=("move", "subShard"), sub_shardable_keys=("c",))
+    first, second = refusals(store.run(2))
+    assert_mentions(first, "`subShard` for 096c179b-c0", "`allow`", "`subShardableKeys`")
+    assert_mentions(second, "`subShard` for 096c179b-c0", "`subShardableKeys`")
+    assert "`allow`" not in second
+    configure(store, sub_shardable_keys=("096c",))
+    assert store.run(1).map.rules == (SubSharded(b"096c179b-c0", 16),)
+
+
 @pytest.mark.parametrize("mode", ["act", "observe"])
 def test_a_refusal_does_not_wait_for_a_budget_of_no_moves(mode):
     settings = Mitigation(mode, allow=("move", "cache"), moves_per_minute=0, linearizable_keys=("user:",))
@@ -190,6 +202,16 @@ def test_all_goes_back_to_normal_when_the_heat_has_gone():
     assert store.reversals(REVERSAL_WINDOW_S) == []
 
 
+def test_a_cache_that_writes_have_made_useless_ends_although_the_node_stays_hot():
+    def draw(now_s, chance):
+        return b"user:000007", now_s < 10 or chance.random() < 0.5
+
+    store = SimulatedStore(make_map(CAPACITIES), draw, rate=60, settings=replace(ACT, allow=("cache",)))
+    assert store.run(10).map.rules == (Cached(b"user:000007", 500),)
+    assert store.run(REVERSAL_WINDOW_S).map.rules == ()
+    assert store.mitigator.hot_spots
+
+
 def test_what_still_helps_stays():
     store = SimulatedStore(make_map(dict.fromkeys(CAPACITIES, 100.0)), celebrity(0.7), rate=150)
     store.run(REVERSAL_WINDOW_S + 70)
@@ -222,7 +244,7 @@ def test_a_counter_that_is_no_longer_hot_is_handed_over_to_be_folded():
     assert store.map.rules == (SubSharded(b"hits", 16),)
     store.rate = 40
     store.run(REVERSAL_WINDOW_S + 10)
-    assert store.map.rules == (SubSharded(b"hits", 16, written=False),)
+    assert store.map.rules == ()
 
 
 def test_observe_mode_reports_the_same_decisions_and_repeats_them():

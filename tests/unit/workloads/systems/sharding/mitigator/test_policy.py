@@ -79,6 +79,10 @@ def test_a_key_that_is_split_or_scattered_is_no_longer_cached():
     assert [rule for rule in cached if rule in after.rules] == cached[2:]
 
 
+def test_a_scatter_rule_is_not_in_force_while_it_may_still_be_abandoned():
+    assert list_rules_in_force(shard_map(rules=(replace(RULES[2], pending=True),))) == []
+
+
 def test_every_setting_in_the_way_is_named():
     settings = Mitigation("off", allow=("move",), stale_reads_ms=0, linearizable_keys=("s",))
     assert [*find_objections(settings, "cache", b"star")] == [
@@ -111,9 +115,7 @@ def test_a_new_leader_withdraws_what_its_predecessor_had_no_time_to():
     world.down |= {name for name, node in world.nodes.items() if node is first}
 
     world.wait(lambda: find_leader(world), 10)
-    world.wait(
-        lambda: all(rule.undo is None for rule in list_rules_in_force(find_leader(world).maps.current)), 1
-    )
+    world.wait(lambda: not list_rules(world), 3)
     assert world.ask("GET", "hits", at="n3") == b"7"
 
 

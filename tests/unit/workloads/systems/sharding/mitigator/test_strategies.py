@@ -74,21 +74,22 @@ def test_a_key_is_cached_once():
 
 
 def test_only_counters_that_the_settings_name_are_counted_in_parts():
-    assert proposals("subShard", CELEBRITY) == []
-    (proposal,) = proposals("subShard", CELEBRITY, Mitigation(sub_shardable_keys=("hit", "view")))
-    assert proposal.action == SetRule(SubSharded(b"hits", 16))
+    loads = {1: {"writes": 900, "hot": {b"likes": (0, 500), b"hits": (0, 400)}}}
+    assert chosen(loads, allow=("subShard",)) is None
+    named = chosen(loads, allow=("subShard",), sub_shardable_keys=("hit", "view"))
+    assert named == SetRule(SubSharded(b"hits", 16))
 
 
 def test_a_counter_is_not_split_while_it_is_being_folded():
     earlier = SubSharded(b"hits", 4, written=False)
-    settings = Mitigation(sub_shardable_keys=("hits",))
-    assert proposals("subShard", CELEBRITY, settings, rules=(earlier,)) == []
+    (proposal,) = proposals("subShard", CELEBRITY, rules=(earlier,))
+    assert proposal.action.rule.key == b"user:7"
 
 
 def test_rules_are_bounded():
     rules = tuple(Cached(b"%d" % number, 500) for number in range(MAX_RULES))
     assert proposals("cache", CELEBRITY, rules=rules) == []
-    assert proposals("subShard", CELEBRITY, Mitigation(sub_shardable_keys=("",)), rules=rules) == []
+    assert proposals("subShard", CELEBRITY, rules=rules) == []
     assert proposals("scatter", NEW_KEYS, node="demo-3", by_key=True, rules=rules) == []
 
 

@@ -36,7 +36,3 @@ class Proposal(NamedTuple):
 
 Strategy: TypeAlias = Callable[[HotSpot, LoadSnapshot, Mitigation], Iterable[Proposal]]
 """A function that proposes mitigations of one kind for a hot spot."""
-
-
-def has_any_prefix(key: bytes, prefixes: Iterable[str]) -> bool:
-    return key.startswith(tuple(prefix.encode() for prefix in prefixes))
