@@ -46,25 +46,41 @@ ZRANGE z i i REV WITHSCORES|ZPOPMIN z|ZPOPMAX z|ZPOPMIN z 2|ZPOPMAX z 9
 SINCE_7 = "LPOP l n|ZPOPMIN z n|ZPOPMAX z n|SET k v NX GET|EXPIRE k 9000 NX|EXPIRETIME missing"
 
 
+def split_templates(text):
+    return re.split(r"[|\n]", text.strip())
+
+
+def fill(template, rng, words=WORDS, name_key=lambda key, rng: key + rng.choice("12")):
+    """Returns a command for the template. One key in ten is meant for another type."""
+
+    def fill_word(word):
+        if word in KEYS:
+            return name_key(word if rng.random() < 0.9 else rng.choice(KEYS), rng)
+        return rng.choice(words.get(word, [word]))
+
+    return " ".join(map(fill_word, template.split()))
+
+
 def script(seed, modern):
     rng = random.Random(seed)
-    templates = re.split(r"[|\n]", (TEMPLATES + SINCE_7 * modern).strip())
+    templates = split_templates(TEMPLATES + SINCE_7 * modern)
+    return [fill(rng.choice(templates), rng) for _ in range(600)]
 
-    def fill(word):
-        if word in KEYS:
-            return (word if rng.random() < 0.9 else rng.choice(KEYS)) + rng.choice("12")
-        return rng.choice(WORDS.get(word, [word]))
 
-    return [" ".join(map(fill, rng.choice(templates).split())) for _ in range(600)]
+def is_modern(redis):
+    version = re.search(rb"redis_version:(\d+)\.(\d+)", ask_redis(redis, b"INFO server\n"))
+    return tuple(map(int, version.groups())) >= (7, 2)
 
 
 def parse(stream):
     """One reply as (type, content); clients' parsers hide the types that are compared here."""
     line = stream.readline()
     kind, text = line[:1], line[1:-2]
-    if kind == b"$" and text != b"-1":
+    if kind in (b"$", b"*") and text == b"-1":
+        return kind, None
+    if kind in (b"$", b"="):
         return kind, stream.read(int(text) + 2)[:-2]
-    if kind in (b"*", b"~", b"%") and text != b"-1":
+    if kind in (b"*", b"~", b"%"):
         return kind, [parse(stream) for _ in range(int(text) * (2 if kind == b"%" else 1))]
     return kind, text.split()[0] if kind == b"-" else text
 
@@ -75,7 +91,7 @@ def comparable(line, reply, modern):
     if isinstance(content, list):
         items = [comparable(line, element, modern) for element in content]
         return kind, sorted(items) if line.startswith(("KEYS", "SMEMBERS", "SPOP")) else items
-    if not modern and line.startswith("Z") and re.fullmatch(rb"-?[\d.]+(e.\d+)?", content):
+    if not modern and line.startswith("Z") and re.fullmatch(rb"-?[\d.]+(e.\d+)?", content or b""):
         return kind, float(content)
     return reply
 
@@ -92,8 +108,7 @@ def ask_shards(sent):
 @pytest.mark.parametrize("seed", range(int(os.environ.get("FAULTLAB_TEST_SEEDS", "2"))))
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_both_stores_answer_as_redis_does(redis, protocol, seed):
-    version = re.search(rb"redis_version:(\d+)\.(\d+)", ask_redis(redis, b"INFO server\n"))
-    modern = tuple(map(int, version.groups())) >= (7, 2)
+    modern = is_modern(redis)
     lines = script(seed, modern)
     sent = "".join(f"{line}\n" for line in (f"HELLO {protocol}", *lines)).encode()
 

@@ -46,6 +46,17 @@ class Loop:
         callback(*args)
 
 
+class Clock(LoopClock):
+    """A clock whose wall time begins at `epoch_ms`."""
+
+    def __init__(self, loop, epoch_ms):
+        super().__init__(loop)
+        self._epoch_ms = epoch_ms
+
+    def wall_ms(self):
+        return self._epoch_ms + super().wall_ms()
+
+
 class Disk:
     def __init__(self, loop):
         self._loop = loop
@@ -103,7 +114,16 @@ class World:
     """A store of some nodes."""
 
     def __init__(
-        self, *, nodes=4, shards=8, seed=1, partitioning=None, capacity=None, readers=0, memory_limits=()
+        self,
+        *,
+        nodes=4,
+        shards=8,
+        seed=1,
+        partitioning=None,
+        capacity=None,
+        readers=0,
+        memory_limits=(),
+        epoch_ms=0,
     ):
         self.loop, self.down, self.frames = Loop(), set(), 0
         self.names = [f"n{number}" for number in range(nodes)]
@@ -120,7 +140,7 @@ class World:
             min(3, nodes),
         )
         self.nodes, self.endpoints, self.redirecting_endpoints = {}, {}, {}
-        clock = LoopClock(self.loop)
+        clock = Clock(self.loop, epoch_ms)
         for name in self.names:
             disk = Disk(self.loop)
             files = SimFiles(random.Random(name))
