@@ -28,8 +28,7 @@ spec:
   # The run ends in the second half of a hot spot's period, after it has been detected.
   settle: 21s
   expect:
-    # Not linearizable: reads of cached keys may be stale by design.
-    - {check: promisedReads}
+    - {check: linearizable}
     - {check: acknowledgedWritesKept}
     - {check: balanced, atMost: "1.25"}
     - {check: refused, atMost: "0.05"}

@@ -24,7 +24,7 @@ def cache_the_star(*, for_ms=500, mode=UNSET):
     """Returns a store whose key `star` is 0 and cached, the key's leader, and a node without a copy of it."""
     world = World(shards=2)
     world.ask("SET", "star", 0)
-    settings = Mitigation("act", hot_at=100, stale_reads_ms=for_ms, cache_mode=mode)
+    settings = Mitigation("act", hot_at=100.0, stale_reads_ms=for_ms, cache_mode=mode)
     world.order(lambda old: changes.set_rule(replace(old, mitigation=settings), Cached(b"star", for_ms)))
     rest(world, 0.1)
     maps = world.nodes["n0"].maps
