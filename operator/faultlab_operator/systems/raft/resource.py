@@ -44,7 +44,7 @@ class Snapshot(Model):
     log_size: Quantity | None = Field(
         default=None,
         description="Log growth between two snapshots. Defaults to 64Mi or an eighth of storage.size, "
-        "whichever is less.",
+        "whichever is less. A snapshot comes earlier if the log would not fit into the memory limit.",
     )
 
 

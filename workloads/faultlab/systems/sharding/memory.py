@@ -48,7 +48,7 @@ class NodeMemory(MemoryBudget):
         self._groups = groups
         self._maps = maps
         self._links = links
-        self._node_log_bytes = self.max_log_bytes
+        self._whole = MemoryBudget(limit_bytes)
         self._reports: dict[str, _Report] = {}
         self._bounds: dict[KeyValueStore, int] = {}
         """The size that each store may reach, as computed during this tick."""
@@ -68,8 +68,12 @@ class NodeMemory(MemoryBudget):
             return
         # A group may use what the others leave. Once that is gone, those above the mean take snapshots.
         log_bytes = sum(member.node.snapshots.log_memory_bytes for member in self._groups.values())
-        shares = len(self._groups) if log_bytes > self._node_log_bytes else 1
-        self.max_log_bytes = self._node_log_bytes // shares
+        whole = self._whole
+        mean_bytes = whole.snapshot_log_bytes // max(len(self._groups), 1)
+        self.snapshot_log_bytes = (
+            mean_bytes if log_bytes > whole.snapshot_log_bytes else whole.snapshot_log_bytes
+        )
+        self.max_log_bytes = mean_bytes if log_bytes > whole.max_log_bytes else whole.max_log_bytes
         used = {group: member.store.used_bytes for group, member in self._groups.items()}
         total = sum(used.values())
         self._ticks += ticks

@@ -24,9 +24,11 @@ class MemoryBudget:
         self.max_data_bytes = usable_bytes // 3
         """The bound on the data. A member holds its data twice while it loads a leader's snapshot, and while
         it writes a snapshot of values that clients replace."""
-        self.max_log_bytes = usable_bytes // 6
+        self.snapshot_log_bytes = usable_bytes // 8
         """The memory of the entries after a snapshot at which the next one is due. A member holds all of them
-        when it starts, and a leader while a follower lacks them: twice as many while that one catches up."""
+        when it starts, and a leader while a follower lacks them."""
+        self.max_log_bytes = 2 * self.snapshot_log_bytes
+        """The memory of those entries at which writes are refused until the next snapshot is written."""
 
     def measure_room(self, store: KeyValueStore) -> int:
         """Returns the bytes by which `store` may still grow; negative beyond the bound."""

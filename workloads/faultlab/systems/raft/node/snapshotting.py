@@ -116,6 +116,8 @@ class SnapshotManager:
     @property
     def log_is_full(self) -> bool:
         """Whether writes must be refused until the next snapshot, which is then due."""
+        if self.log_memory_bytes >= self._memory.max_log_bytes:
+            return True
         storage = self._storage
         return storage.bytes_behind_snapshot >= self._limit_bytes and storage.log_bytes > self._max_log_bytes
 
@@ -136,14 +138,10 @@ class SnapshotManager:
         if self._core.needs_snapshot:
             return True
         size_share = self._storage.bytes_behind_snapshot / self._limit_bytes
-        memory_share = self.log_memory_bytes / self._memory.max_log_bytes
+        memory_share = self.log_memory_bytes / self._memory.snapshot_log_bytes
         if (size_share < 1 and memory_share < 1) or self._store.applied_index <= self._core.snapshot.index:
             return False
-        return (
-            max(size_share, memory_share) >= _RESTORE_FACTOR
-            or not self._core.is_restoring_follower
-            or self.log_is_full
-        )
+        return size_share >= _RESTORE_FACTOR or not self._core.is_restoring_follower or self.log_is_full
 
     def evict(self) -> None:
         """Frees the memory of old entries, except while a leader's snapshot is being loaded."""

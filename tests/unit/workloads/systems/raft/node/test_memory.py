@@ -19,7 +19,8 @@ from tests.unit.workloads.runtime.resp.test_redis import ask_redis, redis  # noq
 from tests.unit.workloads.systems.raft.node.raft_trio import Answer, Trio
 
 MakeTrio = Callable[..., Trio]
-BUDGET = MemoryBudget(1_200_000)
+BUDGET = MemoryBudget()
+BUDGET.max_data_bytes = 100_000
 VALUE = b"x" * 10_000
 WRITES = (
     *(
@@ -168,12 +169,28 @@ def test_a_store_beyond_its_bound_opens_follows_and_fails_over(make_trio: MakeTr
 
 
 def test_small_entries_cause_a_snapshot_before_they_outgrow_their_memory(make_trio: MakeTrio) -> None:
-    trio = make_trio(memory=BUDGET)
+    budget = MemoryBudget(1_200_000)
+    trio = make_trio(memory=budget)
     leader = trio.lead()
-    for _ in range(BUDGET.max_log_bytes // 160):
+    for _ in range(budget.snapshot_log_bytes // 160):
         leader.submit(Kind.WRITE, encode("INCR n"), Answer())
     trio.run(10)
     assert all(node.snapshots.taken for node in trio.nodes.values())
+
+
+def test_writes_wait_for_a_snapshot_once_the_log_has_taken_all_its_memory(make_trio: MakeTrio) -> None:
+    trio = make_trio(memory=MemoryBudget(1_200_000))
+    leader = trio.lead()
+    disk = trio.disks[leader.member_id]
+    disk.stalled = True
+    for _ in range(500):
+        leader.submit(Kind.WRITE, encode("DEL n"), Answer())
+    trio.turn()
+    assert str(trio.write(leader, "k").results).startswith("['-BUSY the log")
+    disk.stalled = False
+    disk.resume()
+    trio.run(2)
+    assert trio.write(leader, "k").results == ["+OK"]
 
 
 def test_the_counted_memory_depends_only_on_the_contents() -> None:
