@@ -132,7 +132,8 @@ spec:
                     - message: write an amount that is not negative, such as 256Mi, 50m or 2
                       rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
                     description: Log growth between two snapshots. Defaults to 64Mi or an eighth of storage.size,
-                      whichever is less.
+                      whichever is less. A snapshot comes earlier if the log would not fit into the memory
+                      limit.
                 type: object
                 default: {}
               clientAuth:
