@@ -16,7 +16,7 @@ def test_a_closed_pipe_ends_with_the_code_of_its_signal(arguments: list[str], tm
     history = tmp_path / "history.ndjson"
     history.write_text(
         '{"process": 3, "type": "invoke", "f": "read", "key": "k", "value": null, "time": 1}\n'
-        '{"process": 3, "type": "ok", "f": "read", "key": "k", "value": null, "time": 2}\n'
+        '{"process": 3, "type": "ok", "f": "read", "key": "k", "value": 1, "time": 2}\n'
     )
     program = [sys.executable, "-c", "from faultlab_cli.main import main; main()"]
     reader, writer = os.pipe()

@@ -65,6 +65,8 @@ def test_a_history_is_judged_into_the_same_document_as_ever(tmp_path: Path) -> N
     history.write_text(
         '{"process":1,"type":"invoke","f":"write","key":"x","value":5,"time":1000}\n'
         '{"process":1,"type":"ok","f":"write","key":"x","value":5,"time":2000}\n'
+        '{"process":1,"type":"invoke","f":"read","key":"x","value":null,"time":3000}\n'
+        '{"process":1,"type":"ok","f":"read","key":"x","value":5,"time":4000}\n'
     )
     words = ("check", str(history), "-m", "register")
     old, new, other = (run(*words, *more) for more in (("--json",), ("-o", "json"), ("-o", "yaml")))

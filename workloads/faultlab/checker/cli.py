@@ -49,9 +49,9 @@ def run(
     code.
 
     The code is 0 for valid, 1 for invalid and 2 for unknown. It is also 2 if there is nothing to check: the
-    file cannot be read or is no history, no operation succeeded, or the model does not exist. The reason then
-    goes to standard error, or into the JSON. With neither `model` nor `consistency`, the history must consist
-    of transactions.
+    file cannot be read or is no history, nothing was read, or the model does not exist. The reason then goes
+    to standard error, or into the JSON. With neither `model` nor `consistency`, the history must consist of
+    transactions.
     """
     events = HistoryReader(None if str(path) == "-" else path)
     result: _Result | None
@@ -81,10 +81,9 @@ def run(
             as_json,
             out,
         )
-    if not result.operations or (result.result == "valid" and not events.has_success):
-        return _report_failure(
-            f"{events.name}: no operation in it succeeded, which proves nothing", as_json, out
-        )
+    if not result.operations or (result.result == "valid" and not events.has_observation):
+        problem = "no operation in it succeeded and read a `value`, which proves nothing"
+        return _report_failure(f"{events.name}: {problem}", as_json, out)
     print(_format_output(result, as_json, consistency), file=out)
     return EXIT_CODES[result.result]
 

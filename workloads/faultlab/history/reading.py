@@ -54,8 +54,8 @@ class HistoryReader:
 
     def __init__(self, path: Path | None) -> None:
         self.name = "standard input" if path is None else str(path)
-        self.has_success = False
-        """Whether a client's operation that was read so far has succeeded."""
+        self.has_observation = False
+        """Whether an operation that was read so far has succeeded, and has shown something of the state."""
         self._path = path
         self._shifts = [(0, 0)]
         """Pairs of an event's number and the offset from event numbers to line numbers from that event on."""
@@ -88,8 +88,8 @@ class HistoryReader:
                     if line - count != shift:
                         shift = line - count
                         self._shifts.append((count, shift))
-                    if not self.has_success:
-                        self.has_success = event.type == "ok" and event.process != "nemesis"
+                    if not self.has_observation:
+                        self.has_observation = _is_observation(event)
                     yield event
         except DECOMPRESSION_ERRORS as error:
             raise HistoryError(f"{self.name}: the compressed file is cut off or damaged: {error}") from error
@@ -266,6 +266,13 @@ def _build_field_error(line: int, record: dict[str, Any], name: str, expected: s
     """Returns the error for a missing or invalid field, which says what to write instead."""
     found = f'"{name}" is {_as_json(record[name])[:80]}' if name in record else f'there is no "{name}"'
     return build_event_error(line, f"{found}; write {expected}")
+
+
+def _is_observation(event: Event) -> bool:
+    """Returns whether an event completes an operation that is neither a blind write nor a read of nothing."""
+    if event.type != "ok" or event.process == "nemesis" or event.f in ("write", "put", "append"):
+        return False
+    return event.value is not None or event.f not in ("read", "get")
 
 
 def _as_json(value: Any) -> str:

@@ -41,16 +41,27 @@ def test_valid_is_0(tmp_path: Path, history: History) -> None:
     assert_mentions(text, "valid:", "2 operations", "1 key", "model register", absent="not linearizable")
 
 
-@pytest.mark.parametrize(("outcome", "expected"), [("fail", 2), ("info", 2), ("ok", 0)])
-def test_a_history_without_a_success_is_unknown(
-    tmp_path: Path, history: History, outcome: str, expected: int
+@pytest.mark.parametrize(
+    ("written", "read", "expected"),
+    [
+        ((1, "fail"), (1, "fail"), 2),
+        ((1, "info"), (1, "info"), 2),
+        ((1, "ok"), (1, "fail"), 2),
+        ((None, "ok"), (None, "ok"), 2),
+        ((1, "ok"), (None, "ok"), 1),
+        ((1, "ok"), (1, "ok"), 0),
+    ],
+)
+def test_a_history_in_which_no_value_was_read_is_not_valid(
+    tmp_path: Path, history: History, written: tuple, read: tuple, expected: int
 ) -> None:
     path = tmp_path / "h.ndjson"
-    write_events(path, history((0, "write", 1, 0, 1, "fail"), (1, "write", 2, 2, 3, outcome)))
-    assert ran(path, "register")[0] == expected
-    assert json.loads(ran(path, "register", as_json=True)[1])["result"] == (
-        "unknown" if expected else "valid"
+    write_events(
+        path, history((0, "write", written[0], 0, 1, written[1]), (1, "read", read[0], 2, 3, read[1]))
     )
+    assert ran(path, "register")[0] == expected
+    result = json.loads(ran(path, "register", as_json=True)[1])["result"]
+    assert result == ("valid", "invalid", "unknown")[expected]
 
 
 def test_an_empty_history_is_unknown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
