@@ -4,6 +4,7 @@ A member is healthy only once it has caught up. The leader hands over before it 
 costs one election at most.
 """
 
+import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any, Final
@@ -69,13 +70,16 @@ def describe_pod_error(pod: Mapping[str, Any]) -> str:
     for container in status.get("containerStatuses") or ():
         waiting = (container.get("state") or {}).get("waiting") or {}
         if waiting.get("reason") not in (None, "ContainerCreating", "PodInitializing"):
-            return f"{waiting['reason']}: {waiting.get('message') or 'see its pod'}"
+            return _format_error(waiting["reason"], waiting.get("message"))
     for condition in status.get("conditions") or ():
         if (condition.get("type"), condition.get("status")) == ("PodScheduled", "False"):
-            return (
-                f"{condition.get('reason') or 'not scheduled'}: {condition.get('message') or 'see its pod'}"
-            )
+            return _format_error(condition.get("reason") or "not scheduled", condition.get("message"))
     return ""
+
+
+def _format_error(reason: str, message: str | None) -> str:
+    """Returns a pod's error, short enough to be a part of a condition's message."""
+    return textwrap.shorten(f"{reason}: {message or 'see its pod'}", 150, placeholder=" ... (see its pod)")
 
 
 def _observe_member(

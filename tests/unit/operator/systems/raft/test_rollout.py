@@ -16,6 +16,7 @@ from faultlab_operator.systems.raft.rollout import MAX_LAG_ENTRIES, observe_memb
 from faultlab_operator.systems.raft.status import build_cluster_status, derive_rollout_event, is_rolled_out
 from faultlab_operator.systems.raft.summary import summarize
 
+from tests.e2e.model.history import MAX_MESSAGE_LENGTH
 from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.operator.fake_members import configured
 
@@ -25,7 +26,7 @@ LEADER = "demo-0"
 NEW, OLD = "new", "old"
 COMMIT = 5000
 RUNNING = {"state": {"running": {}}}
-IMAGE_PULL = {"state": {"waiting": {"reason": "ImagePullBackOff", "message": "no such image"}}}
+IMAGE_PULL = {"state": {"waiting": {"reason": "ImagePullBackOff", "message": "no such image " * 50}}}
 
 
 def pod(
@@ -256,6 +257,7 @@ def test_an_image_that_cannot_be_fetched_is_reported_with_what_to_do_and_a_corre
     assert (status, reason) == ("False", "RolloutStuck")
     assert_mentions(message, "0 of 3", "demo-2", "ImagePullBackOff: no such image")
     assert "until the spec is corrected" in message
+    assert len(message) <= MAX_MESSAGE_LENGTH
     story.then(pods(), views(), OLD)
     assert is_rolled_out(story.cluster.status)
     assert story.events == ["RolloutStarted", "RolloutStuck", "RolledOut"]
