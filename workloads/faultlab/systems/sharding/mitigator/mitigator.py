@@ -118,6 +118,8 @@ class Mitigator:
             return
         self.settings = settings
         for hot in self._hot_nodes.values():
+            # The delay starts again, so that the samples show the load without the withdrawn rules.
+            hot.no_action_since_s = None
             hot.no_action_reported_s = None
             # An action that the new settings withdraw must not count as one that did not help.
             hot.expected_relief = 0.0

@@ -98,6 +98,7 @@ def test_a_refusal_names_the_key_and_the_settings_and_is_repeated_when_they_chan
     draw = celebrity(0.6, key=b"096c179b-c0", reads=False)
     store = SimulatedStore(make_map(CAPACITIES), draw, rate=1_000).run(20)
     configure(store, allow=("move", "subShard"), sub_shardable_keys=("c",))
+    assert len(refusals(store.run(2))) == 1
     first, second = refusals(store.run(2))
     assert_mentions(first, "`subShard` for 096c179b-c0", "`allow`", "`subShardableKeys`")
     assert_mentions(second, "`subShard` for 096c179b-c0", "`subShardableKeys`")
