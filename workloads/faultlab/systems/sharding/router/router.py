@@ -57,11 +57,11 @@ class RoutedRequest:
         "deadline_s",
         "failed_attempts",
         "group",
+        "is_for_cache",
         "is_internal",
         "is_multi_key",
         "key",
         "kind",
-        "may_use_cache",
         "member_index",
         "router",
         "slot",
@@ -93,7 +93,8 @@ class RoutedRequest:
 
         If any of them has moved, the caller has to reroute them.
         """
-        self.may_use_cache = True
+        self.is_for_cache = False
+        """Whether the cache sent this read. It goes to the leader, which alone has applied a new lease."""
         self.slot = slot
         self.deadline_s = deadline_s
         self.failed_attempts = 0
@@ -167,9 +168,9 @@ class Router:
         self._send(RoutedRequest(self, kind, command, key, None, slot, self._timer.time() + TIMEOUT_S))
 
     def submit_uncached(self, command: bytes, key: bytes, slot: Slot) -> None:
-        """Routes a client's read of one key past this node's cache."""
+        """Routes a read that this node's cache cannot answer to the leader of its key."""
         request = RoutedRequest(self, Kind.READ, command, key, None, slot, self._timer.time() + TIMEOUT_S)
-        request.may_use_cache = False
+        request.is_for_cache = True
         self._send(request)
 
     def submit_internal(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
@@ -357,6 +358,7 @@ class Router:
             self._readers
             and request.kind is Kind.READ
             and not request.failed_attempts
+            and not request.is_for_cache
             and group in self._readers
         ):
             reader = self._choose_next_reader(group)

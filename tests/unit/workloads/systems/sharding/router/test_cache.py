@@ -20,9 +20,9 @@ from tests.unit.workloads.systems.sharding.router.test_rules import leader_of, r
 pytestmark = pytest.mark.slow
 
 
-def cache_the_star(*, for_ms=500, mode=UNSET):
+def cache_the_star(*, for_ms=500, mode=UNSET, readers=0):
     """Returns a store whose key `star` is 0 and cached, the key's leader, and a node without a copy of it."""
-    world = World(shards=2)
+    world = World(shards=2, readers=readers)
     world.ask("SET", "star", 0)
     settings = Mitigation("act", hot_at=100.0, stale_reads_ms=for_ms, cache_mode=mode)
     world.order(lambda old: changes.set_rule(replace(old, mitigation=settings), Cached(b"star", for_ms)))
@@ -78,11 +78,14 @@ def test_a_client_reads_its_own_writes(mode):
     assert world.ask("GET", "star", at=at) is None
 
 
-def test_every_node_reads_the_latest_write_which_waits_only_for_the_recall():
-    world, _, _ = cache_the_star()
+@pytest.mark.parametrize("readers", [0, 2])
+def test_every_node_reads_the_latest_write_which_waits_only_for_the_recall(readers):
+    world, _, _ = cache_the_star(readers=readers)
     for value in range(1, 30):
+        asked_s = world.loop.now_s
         assert {world.ask("GET", "star", at=name) for name in world.names} == {b"%d" % (value - 1)}
         assert all(is_cached(world, name) for name in world.names)
+        assert world.loop.now_s - asked_s < 0.04
         sent_s = world.loop.now_s
         assert world.ask("SET", "star", value, at=world.names[value % 4]) == "+OK"
         assert world.loop.now_s - sent_s < 0.01

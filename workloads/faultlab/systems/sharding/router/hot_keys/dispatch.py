@@ -42,7 +42,7 @@ class HotKeyDispatcher:
             request.resolve(scattering.PENDING, None, None)
         elif rule is not None:
             scattering.handle_scattered(self._router, current.space, rule, kind, command, key, request.slot)
-        elif request.may_use_cache and kind is Kind.READ and key in book.cached and not is_stamped(command):
+        elif kind is Kind.READ and key in book.cached and not (request.is_for_cache or is_stamped(command)):
             self._cache.read(current, book.cached[key], command, request.slot)
         else:
             return key in book.counters and self._counters.increment(book.counters[key], request)
