@@ -142,7 +142,7 @@ async def _describe_member_metrics(folder: Path) -> dict[str, Table]:
     )
     clients = LockersConfig("a", "redis", f"redis://{_HOST}:6379", f"{_HOST}:7000")
     members = {
-        "RaftCluster": RaftMember(RaftConfig("c", (address,), data_dir=str(folder / "raft")), "a", _HOST),
+        "RaftCluster": RaftMember(RaftConfig("c", (address,), str(folder / "raft"), "new"), "a", _HOST),
         "PaxosGroup": _create_hosted_member(PAXOS, folder),
         "guard": guard,
         "ShardedStore": ShardMember(shards, "a", _HOST),

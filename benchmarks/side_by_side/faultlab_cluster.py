@@ -50,6 +50,7 @@ class FaultlabCluster(Cluster):
                 "cluster": "bench",
                 "members": members,
                 "dataDir": str(self.directory / f"data-{index}"),
+                "initialState": "new",
                 "electionTimeoutMs": timing.election_ms,
                 "heartbeatIntervalMs": timing.heartbeat_ms,
                 "reads": self.reads,

@@ -73,7 +73,7 @@ def _build_parser() -> argparse.ArgumentParser:
 
 
 def _add_raft_arguments(parser: argparse.ArgumentParser) -> None:
-    """Adds `--config`, `--replace` and the options that all members have."""
+    """Adds `--config`, `--bootstrap`, `--replace` and the options that all members have."""
     parser.add_argument(
         "--config",
         type=Path,
@@ -83,7 +83,13 @@ def _add_raft_arguments(parser: argparse.ArgumentParser) -> None:
         ' "10.0.0.1"}, ...], "dataDir": "/data"}; docs/systems/raft.md has a whole one',
     )
     _add_member_arguments(parser)
-    parser.add_argument(
+    one_start = parser.add_mutually_exclusive_group()
+    one_start.add_argument(
+        "--bootstrap",
+        action="store_true",
+        help="begin a new cluster. For the first start only, so it does not belong into a unit file",
+    )
+    one_start.add_argument(
         "--replace",
         action="store_true",
         help="this member has lost its data: have the leader replace it, and start under the new id. For one"
@@ -270,6 +276,8 @@ def _run_raft(arguments: argparse.Namespace) -> None:
 
     log_to_stderr()
     try:
+        if arguments.bootstrap:
+            config = msgspec.structs.replace(config, initial_state="new")
         if arguments.replace:
             config = replace(config, arguments.member)
         run(lambda: RaftMember(config, arguments.member, arguments.listen, _read_memory_limit()))
@@ -296,9 +304,9 @@ PROGRAMS: Final = {
     "raft": Program(
         summary="a key-value store replicated by Raft",
         description="One member of a RaftCluster: clients (RESP), peers and admin HTTP on the ports that"
-        " the configuration gives it. A cluster begins when a majority of its members has started with empty"
-        ' data directories: once it serves, set "initialState": "existing" in the configuration, so that'
-        " members that have lost their data are refused (exit code 65) and do not begin another cluster.",
+        " the configuration gives it. A cluster begins when a majority of its members has started with"
+        " --bootstrap. Without it, an empty data directory is refused (exit code 65), so that members that"
+        " have lost their data do not begin another cluster.",
         add_arguments=_add_raft_arguments,
         run=_run_raft,
     ),

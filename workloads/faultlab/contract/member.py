@@ -57,9 +57,9 @@ class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     own ports and id here."""
     data_dir: str = "/data"
     """Each id has a directory of its own in it."""
-    initial_state: Literal["new", "existing"] = "new"
-    """`existing`: the cluster has served already, so a member whose directory is empty has lost its data
-    and must not start under its old id."""
+    initial_state: Literal["new", "existing"] = "existing"
+    """`existing`: the cluster may have served already, so a member whose directory is empty may have lost its
+    data, and must not start under its old id. `new`: such a member bootstraps the cluster."""
     election_timeout_ms: int = 500
     """A follower waits between this and twice this, at random, before it campaigns."""
     heartbeat_interval_ms: int = 50

@@ -110,7 +110,7 @@ class Relay:
 def store(folder: Path) -> Iterator[int]:
     """A RaftCluster of one member; its client port."""
     ports = {name: free_port() for name in ("client_port", "peer_port", "admin_port")}
-    config = RaftConfig("lone", (PeerAddress("lone-0", "127.0.0.1", **ports),), str(folder / "raft"))
+    config = RaftConfig("lone", (PeerAddress("lone-0", "127.0.0.1", **ports),), str(folder / "raft"), "new")
     (folder / "raft.json").write_bytes(msgspec.json.encode(config))
     command = [str(Path(sys.executable).with_name("faultlab-node")), "raft", "--listen", "127.0.0.1"]
     with started(

@@ -54,7 +54,9 @@ async def test_the_disk_measures_its_jobs() -> None:
 async def test_of_a_client_that_writes_and_reads_by_turns_both_are_timed(tmp_path: Path) -> None:
     ports = free_ports(3)
     address = PeerAddress("a", "127.0.0.1", *ports)
-    member = RaftMember(RaftConfig("c", (address,), str(tmp_path), election_timeout_ms=100), "a", "127.0.0.1")
+    member = RaftMember(
+        RaftConfig("c", (address,), str(tmp_path), "new", election_timeout_ms=100), "a", "127.0.0.1"
+    )
     await member.start()
     try:
         await until(member.not_ready, holds=lambda reason: reason is None)

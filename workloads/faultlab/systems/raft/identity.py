@@ -52,10 +52,10 @@ def choose_identity(files: FileSystem, config: RaftConfig, name: str) -> Identit
     if (config.initial_state == "new" and configured is None) or config.break_rule == "reviveEmpty":
         return Identity(member_id, "bootstrap")
     raise IdentityRefused(
-        f"{data_dir / member_id} holds no log, and {member_id!r} is a member of the cluster "
-        f"{config.cluster!r} already: its votes and acknowledged entries are lost, so it must not come back "
-        "under this id. Restore its directory, or replace the member: POST /membership with replace to the "
-        "leader, or start it with --replace"
+        f"{data_dir / member_id} holds no log. If the cluster {config.cluster!r} has run before, the votes "
+        f"and acknowledged entries of {member_id!r} are lost, so it must not come back under this id. "
+        "Restore its directory, or replace the member: POST /membership with replace to the leader, or start "
+        "it with --replace. Only for the first start of a new cluster, add --bootstrap"
     )
 
 

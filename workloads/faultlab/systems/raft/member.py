@@ -91,8 +91,8 @@ class RaftMember(MemberShell):
         )
         if identity.start == "bootstrap":
             log.warning(
-                "%s bootstraps a new cluster with %s: once it serves, set initialState to existing in the "
-                "configuration, or a majority that loses its data bootstraps another, empty one",
+                "%s bootstraps a new cluster with %s: later starts must not allow that, or a majority that "
+                "loses its data bootstraps another, empty one",
                 member,
                 ", ".join(peer.name for peer in config.members),
             )

@@ -111,6 +111,7 @@ class Cluster:
             "cluster": "demo",
             "members": members,
             "dataDir": str(self.data_dir(index)),
+            "initialState": "new",
             **self.settings,
         }
 

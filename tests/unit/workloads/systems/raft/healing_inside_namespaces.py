@@ -43,6 +43,7 @@ class Member:
         self.network.run(self._configure)
         log = (config.parent / f"{self.name}.log").open("wb")
         command = [sys.executable, "-c", PROGRAM, "raft", "--config", str(config), "--member", self.name]
+        command.append("--bootstrap")
         self.process = self.network.run(lambda: subprocess.Popen(command, stderr=log))
 
     def _configure(self) -> None:

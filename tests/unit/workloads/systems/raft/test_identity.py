@@ -22,6 +22,7 @@ from tests.unit.workloads.systems.raft.node.raft_trio import Trio
 
 def config(directory: Path, member_id: str | None = None, **settings: str) -> RaftConfig:
     members = (PeerAddress("a", "h", id=member_id), PeerAddress("b", "h"))
+    settings.setdefault("initial_state", "new")
     return RaftConfig(cluster="t", members=members, data_dir=str(directory), **settings)  # type: ignore[arg-type]
 
 

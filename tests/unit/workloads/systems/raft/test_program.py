@@ -116,7 +116,9 @@ def test_a_log_without_what_was_committed_is_refused_with_exit_65_and_one_line(t
     assert "Traceback" not in ended.stderr
 
 
-@pytest.mark.parametrize("changes", [{"initialState": "existing"}, {"id": "demo-0"}])
+@pytest.mark.parametrize(
+    "changes", [{}, {"initialState": "existing"}, {"initialState": "new", "id": "demo-0"}]
+)
 def test_an_empty_directory_under_a_known_id_is_refused_with_exit_65_and_what_to_do(
     tmp_path: Path, changes: dict[str, Any]
 ) -> None:
@@ -129,7 +131,7 @@ def test_an_empty_directory_under_a_known_id_is_refused_with_exit_65_and_what_to
         pod_name="demo-0",
     )
     assert ended.returncode == 65
-    assert "replace" in ended.stderr
+    assert_mentions(ended.stderr, "--replace", "--bootstrap")
     assert "Traceback" not in ended.stderr
     assert not (tmp_path / "data").exists()
 
@@ -146,6 +148,7 @@ def test_a_port_in_use_is_refused_with_exit_1(tmp_path: Path) -> None:
             write_config(tmp_path, members=members),
             "--member",
             "demo-0",
+            "--bootstrap",
             "--listen",
             "127.0.0.1",
         )

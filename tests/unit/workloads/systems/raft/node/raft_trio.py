@@ -151,7 +151,9 @@ class Trio:
         self._storages = []
         members = tuple(PeerAddress(name, HOST) for name in NAMES)
         for name in NAMES:
-            config = RaftConfig(cluster="t", members=members, data_dir=str(directory / name), **settings)
+            config = RaftConfig(
+                cluster="t", members=members, data_dir=str(directory / name), initial_state="new", **settings
+            )
             identity = choose_identity(RealFiles(), config, name)
             core_settings = make_core_config(config, identity.id)
             if name in older:
