@@ -38,7 +38,9 @@ Make = Callable[[Sequence[int]], Any]
 
 def _faultlab(scheme: str) -> Make:
     def make(ports: Sequence[int]) -> Once:
-        lock = locker(f"{scheme}://{','.join(f'127.0.0.1:{port}' for port in ports)}", LEASE_S)
+        lock = locker(
+            f"{scheme}://{','.join(f'127.0.0.1:{port}' for port in ports)}", LEASE_S, delay_restarts=False
+        )
 
         def once() -> bool:
             lock.release(lock.acquire(KEY, LEASE_S, 0.0))

@@ -34,7 +34,7 @@ class Contention(msgspec.Struct, frozen=True, rename="camel"):
 
 def contend(url: str, clients: int, seconds: float) -> Contention:
     """Each client is a thread with a connection of its own."""
-    lockers = [locker(url, LEASE_S, TIMEOUT_S) for _ in range(clients)]
+    lockers = [locker(url, LEASE_S, TIMEOUT_S, delay_restarts=False) for _ in range(clients)]
     for lock in lockers:
         lock.release(lock.acquire("warm", LEASE_S, None))
         lock.attempts = 0

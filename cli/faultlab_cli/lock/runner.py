@@ -51,7 +51,7 @@ def run_locked(
     # Otherwise gRPC prints a message to the terminal when the command is started.
     os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
     try:
-        with locker(backend, lease_s, delay_restarts=True) as lock_client:
+        with locker(backend, lease_s) as lock_client:
             tenure = lock_client.acquire(name, lease_s, wait_s)
             if tenure.token is not None:
                 environment["FAULTLAB_LOCK_TOKEN"] = str(tenure.token)

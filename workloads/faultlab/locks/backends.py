@@ -126,13 +126,14 @@ SCHEMES: Final = {
 
 
 def locker(
-    url: str, lease_s: float, timeout_s: float | None = None, *, delay_restarts: bool = False
+    url: str, lease_s: float, timeout_s: float | None = None, *, delay_restarts: bool = True
 ) -> Locker:
     """Creates a client of the lock backend that a URL names, for leases of `lease_s` seconds.
 
     The URL is `SCHEME://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]...][/DATABASE][?OPTION&...]`. `timeout_s` is
     how long to wait for one reply; by default it is a fraction of the lease. `delay_restarts` makes
-    `restarts=delayed` the default of the lab's locks on Redis.
+    `restarts=delayed` the default of the lab's locks on Redis: a server gives no lock for one lease after its
+    start, because it may have forgotten a holder.
 
     Raises LockError for an invalid URL or lease, with a message that says what to write instead.
     """

@@ -16,7 +16,8 @@ from typing import NamedTuple
 
 import pytest
 
-from faultlab.locks import Busy, Hold, Locker, LockError, Lost, Unsure, locker
+from faultlab import locks
+from faultlab.locks import Busy, Hold, Locker, LockError, Lost, Unsure
 from faultlab.locks.etcd_client import EtcdClient
 from faultlab.locks.lease_renewal import LeaseRenewer
 from faultlab.locks.servers import Servers
@@ -35,6 +36,8 @@ TIMEOUT_S = 30.0
 
 A locker's own timeout is at most a second, which a stall exceeds.
 """
+locker = partial(locks.locker, delay_restarts=False)
+"""The tests' servers have just started, and nobody has held a lock on them."""
 
 
 @pytest.fixture(scope="module")
@@ -179,8 +182,10 @@ def test_a_client_outwaits_a_server_that_has_just_started(
     port = free_port()
     with (
         redis(port, tmp_path),
-        locker(f"redis://127.0.0.1:{port}", 1.0, TIMEOUT_S, delay_restarts=True) as client,
+        locks.locker(f"redis://127.0.0.1:{port}", 1.0, TIMEOUT_S) as client,
     ):
+        with pytest.raises((Busy, Unsure)):
+            client.acquire("x", 60.0, 0.0)
         assert client.acquire("x", 1.0, None).name == "x"
 
 

@@ -92,7 +92,8 @@ class LockClientsProcess:
 
     def _make_locker(self) -> Any:
         """Returns a new locker for the configured URL and lease."""
-        return locker(self._config.url, self._config.lease_ms / 1000)
+        # A comparison shows what a forgetful server does, unless the URL asks for the delay.
+        return locker(self._config.url, self._config.lease_ms / 1000, delay_restarts=False)
 
     async def start(self) -> None:
         """Opens the ports and starts the clients; raises ListenError."""
