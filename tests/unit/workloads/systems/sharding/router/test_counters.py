@@ -230,6 +230,29 @@ class TestLegacy:
         assert store.ask("KEYS", "*") == [b"hits"]
         assert store.ask("GETSET", "hits", 0) == total
 
+    @pytest.mark.parametrize("parts_left", [7, 1])
+    def test_the_next_leader_of_the_directory_does_not_add_the_parts_again(self, parts_left):
+        store = self.make_store(5, written=False)
+        store.versions["n3"] = 2
+        leader = next(node for node in store.nodes.values() if node.leads_directory)
+        submit, deletions = leader.router.submit_internal, []
+
+        def lose_last_deletions(kind, command, key, slot):
+            if command[1] == Op.DEL:
+                deletions.append(key)
+            if len(deletions) <= 7 - parts_left:
+                submit(kind, command, key, slot)
+
+        leader.router.submit_internal = lose_last_deletions
+        store.wait(lambda: deletions)
+        rest(store, 0.1)
+        assert store.home.value(b"hits") == b"75"
+        store.down.update(name for name, node in store.nodes.items() if node is leader)
+        store.wait(lambda: not store.map.rules, 20)
+        store.down.clear()
+        rest(store, 1)
+        assert [store.ask("GET", "hits"), store.ask("KEYS", "*")] == [b"75", [b"hits"]]
+
     def test_beside_an_older_node_it_counts_and_refuses_what_could_be_wrong(self):
         store = self.make_store(5, written=True)
         store.count(8)
