@@ -78,13 +78,12 @@ class WriteLimiter:
         bound by more than a quarter, because many small members take far more memory than their command.
         """
         room = self._budget.measure_room(self._store) - self.count_reserved(term)
-        growths = list(map(estimate_growth, writes))
-        total = sum(growths)
+        total = sum(map(estimate_growth, writes))
         if total < room:
             return [], total
         refused: list[int] = []
         total = 0
-        for position, growth in enumerate(growths):
+        for position, growth in enumerate(map(estimate_growth, writes)):
             if total < room and total + growth <= room + self._budget.max_data_bytes // 4:
                 total += growth
             elif growth and not self._store.has_reply(writes[position]):

@@ -137,11 +137,17 @@ class SnapshotManager:
             return False
         if self._core.needs_snapshot:
             return True
-        size_share = self._storage.bytes_behind_snapshot / self._limit_bytes
-        memory_share = self.log_memory_bytes / self._memory.snapshot_log_bytes
-        if (size_share < 1 and memory_share < 1) or self._store.applied_index <= self._core.snapshot.index:
+        new_bytes = self._storage.bytes_behind_snapshot
+        entries = self._store.applied_index - self._core.snapshot.index
+        # This is `log_memory_bytes`, inlined because it runs several times for each write.
+        fits = new_bytes + ENTRY_OVERHEAD_BYTES * entries < self._memory.snapshot_log_bytes
+        if (fits and new_bytes < self._limit_bytes) or entries <= 0:
             return False
-        return size_share >= _RESTORE_FACTOR or not self._core.is_restoring_follower or self.log_is_full
+        return (
+            new_bytes >= _RESTORE_FACTOR * self._limit_bytes
+            or not self._core.is_restoring_follower
+            or self.log_is_full
+        )
 
     def evict(self) -> None:
         """Frees the memory of old entries, except while a leader's snapshot is being loaded."""

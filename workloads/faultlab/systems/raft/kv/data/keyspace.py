@@ -96,14 +96,14 @@ class Keyspace(dict[bytes, Value]):
         """Sets a value and keeps the key's deadline."""
         old = self.get(key)
         self[key] = value
-        if old is None:
+        if type(old) is bytes and type(value) is bytes:
+            self._keys_bytes += len(value) - len(old)
+        elif old is None:
             self._keys_bytes += _KEY_BYTES + len(key) + _estimate_bytes(value)
             if self.index is not None:
                 self.index.add(key)
                 if self.index.size > 2 * len(self) + _SPARE_KEYS:
                     self.index = None
-        elif type(old) is bytes and type(value) is bytes:
-            self._keys_bytes += len(value) - len(old)
         else:
             self._keys_bytes -= len(old) if isinstance(old, bytes) else old.counted_bytes
             self._keys_bytes += _estimate_bytes(value)
