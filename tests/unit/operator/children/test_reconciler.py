@@ -150,6 +150,16 @@ async def test_no_postgres_leader_restarts_while_another_takes_writes_too(
 
 
 @pytest.mark.slow
+async def test_a_shops_new_projection_replaces_only_its_projectors(lab: Lab) -> None:
+    lab.apply(
+        "OrderProcessing", "demo", {"readModel": {"projectors": 2, "projection": "ignoresCancellations"}}
+    )
+    await until(lambda: lab.get("Pod", "demo-projector-1"))
+    lab.apply("OrderProcessing", "demo", {"readModel": {"projectors": 2, "projection": "correct"}})
+    await until(lambda: lab.deleted_pods == ["demo-projector-1", "demo-projector-0"])
+
+
+@pytest.mark.slow
 async def test_the_operator_takes_over_the_rolling_update_of_an_earlier_release(lab: Lab) -> None:
     store = ShardedStore.parse(lab.apply("ShardedStore", "demo", {"nodes": 3}))
     _, _, stateful_set, _ = build_store_children(store, "earlier:1", 3, ["demo-0", "demo-1", "demo-2"])
