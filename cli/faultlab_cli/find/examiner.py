@@ -2,6 +2,7 @@
 
 A failure is a suspect. It becomes a finding if a run of the same length without the fault lacks it, and a
 run with full periods fails the same check again. Both begin on a healthy subject, before any other fault.
+A few failed requests may be chance, and so have to occur in two full runs.
 """
 
 import math
@@ -12,7 +13,7 @@ from typing import Final
 from faultlab.text import join_names
 from faultlab_cli.find.experiments import Experiment
 from faultlab_cli.find.findings import Findings, find_again
-from faultlab_cli.find.observations import UNRECOVERED_DOUBTS, Violation
+from faultlab_cli.find.observations import UNRECOVERED_DOUBTS, Observation
 from faultlab_cli.find.repairs import Damaged, Repairs
 from faultlab_cli.find.results import ExperimentResult
 from faultlab_cli.find.session import OutOfTime, Run, Session
@@ -244,7 +245,7 @@ class Examiner:
 
         if sign.observation.proofs and not sign.trial.short_periods and sign in self._session.history:
             return False  # It is a reproducer already.
-        seen = list(sign.observation.violations)
+        seen = [sign.observation]
         for _attempt in range(MAX_FULL_RUNS):
             run = self._confirm(sign.experiment, full, "confirm", seen)
             if run is None or self.results[sign.experiment].outcome == "failed":
@@ -254,18 +255,24 @@ class Examiner:
                     self._record(run)
                     return True
                 predecessor = None
-            seen += run.observation.violations
+            seen.append(run.observation)
         return False
 
-    def _confirm(self, experiment: Experiment, trial: Trial, label: str, seen: list[Violation]) -> Run | None:
-        """Runs a trial with full periods, and makes findings if it repeats one of the violations.
+    def _confirm(
+        self, experiment: Experiment, trial: Trial, label: str, seen: list[Observation]
+    ) -> Run | None:
+        """Runs a trial with full periods, and makes findings if it repeats a violation of the earlier runs.
 
         Returns None if it cannot run.
         """
         run = self._repairs.repeat(experiment, trial, label, f"In full: {trial.title}")
         if run and run.observation.violations:
             worst = run.observation.violations[0]
-            is_repeated = any(find_again(violation, run.observation) is worst for violation in seen)
+            repeats = sum(
+                any(find_again(violation, run.observation) is worst for violation in earlier.violations)
+                for earlier in seen
+            )
+            is_repeated = repeats >= (MAX_FULL_RUNS if self._session.may_be_chance(worst.errors) else 1)
             if worst.is_proof or (is_repeated and not self._began_damaged(run)):
                 self._record_failure(run)
             else:

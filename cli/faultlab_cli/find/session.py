@@ -124,6 +124,7 @@ class Session:
         """Whether no fault can have damaged the subject, as none has hit it since its start or its repair."""
         self.usual_errors = Errors()
         """The errors of the fresh subject without faults. No fault is blamed for as many."""
+        self._requests_without_faults = 0
         self.usual_violations: set[tuple[str, str | None]] = set()
         """Each check that the fresh subject has failed without faults, with its part."""
         self.lasting_errors: set[str] = set()
@@ -162,6 +163,7 @@ class Session:
         is_limited = self._subject.is_copy and self.control is not None
         limit_s = self.budget_s - self.get_elapsed_s() if is_limited else math.inf
         observation = self._run(trial, label, purpose, limit_s)
+        self._requests_without_faults += observation.errors.requests
         # A control or a health check that fails is about a system that does not serve yet.
         if self.is_fresh and (observation.verdict == "Pass" or (trial.settle_s and observation.violations)):
             self.usual_errors += observation.errors
@@ -211,6 +213,11 @@ class Session:
     def find_new_errors(self, errors: Errors) -> set[str]:
         """Returns the problems that the fresh subject does not have, or has more rarely."""
         return errors.find_unusual(self.usual_errors)
+
+    def may_be_chance(self, errors: Errors) -> bool:
+        """Returns whether these errors are so few that the runs without faults may just have missed them."""
+        missed_once = Errors(self._requests_without_faults, Counter(errors.counts.keys()))
+        return bool(errors.counts) and not errors.find_unusual(missed_once)
 
     def _may_have_lasting_errors(self, observation: Observation) -> bool:
         """Returns whether a run had new errors outside its faults, or any of a kind that has stayed before.

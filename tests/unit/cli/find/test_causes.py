@@ -94,6 +94,22 @@ def test_an_error_that_also_occurs_without_faults_is_blamed_only_if_the_fault_ma
     assert_mentions(find_mention(results.notes, "need no fault"), "status 404")
 
 
+@pytest.mark.parametrize(
+    ("failed_by_run", "findings"), [((1, 0, 1), 0), ((1, 1, 0), 0), ((1, 1, 1), 1), ((1, 0, 9), 1)]
+)
+def test_errors_so_few_that_they_may_be_chance_must_occur_in_both_full_runs(
+    tmp_path, failed_by_run, findings
+):
+    runs = cycle(failed_by_run)
+
+    def behave(spec):
+        failed = has_fault(spec, "idle", "database") and next(runs)
+        return reject("errorRate", count(failed, 170)) if failed else replace(PASS, errors=count(0, 400))
+
+    results = Lab(tmp_path, behave).search(make_shop(is_created_per_run=True), 300)
+    assert len(results.findings) == findings
+
+
 @pytest.mark.slow
 def test_a_routine_error_that_begins_late_is_no_finding(tmp_path):
     lab = Lab(tmp_path, lambda spec: fail("errorsStop") if get_bounds(spec, "errorsStop") else PASS)
