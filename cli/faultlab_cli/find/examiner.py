@@ -268,10 +268,9 @@ class Examiner:
         run = self._repairs.repeat(experiment, trial, label, f"In full: {trial.title}")
         if run and run.observation.violations:
             worst = run.observation.violations[0]
-            repeats = sum(
-                any(find_again(violation, run.observation) is worst for violation in earlier.violations)
-                for earlier in seen
-            )
+            repeats = 0
+            for earlier in seen:
+                repeats += any(find_again(found, run.observation) is worst for found in earlier.violations)
             is_repeated = repeats >= (MAX_FULL_RUNS if self._session.may_be_chance(worst.errors) else 1)
             if worst.is_proof or (is_repeated and not self._began_damaged(run)):
                 self._record_failure(run)

@@ -31,7 +31,7 @@ class RuleBook:
         self.counters: dict[bytes, SubSharded] = {}
         self.scattered: list[Scattered] = []
         self.legacy_counters: dict[bytes, SubSharded] = {}
-        """Those of `counters` whose parts are stored as keys."""
+        """The split counters whose parts are stored as keys."""
         if shard_map is None:
             return
         for rule in shard_map.rules:

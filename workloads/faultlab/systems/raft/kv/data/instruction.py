@@ -114,7 +114,7 @@ REPLY_TOO_LONG = error_line(
 
 WRITE_FLAGS = ("write", "denyoom")
 REMOVE_FLAGS = ("write",)
-"""For the writes that remove data or change a deadline, which a full store accepts."""
+"""The flags of the writes that remove data or change a deadline, which a full store accepts."""
 READ_FLAGS = ("readonly",)
 
 
