@@ -182,7 +182,7 @@ class ReadReplicas(Action):
 
 class Cache(Action):
     traffic = (*["GET k"] * 8, "MGET k l", "STRLEN k", "TTL k", "LRANGE l 0 -1")
-    warm_up = ("GET k",)
+    warm_up = ("GET k", "EXISTS k")  # GET fails for other types, and errors are not cached.
 
     def apply(self):
         self.rules = [Cached(key, SETTINGS.stale_reads_ms) for key in self.keys]
@@ -237,7 +237,6 @@ class Scatter(Action):
 
     def prepare(self):
         self.world.order(lambda current: changes.next_version(current, mitigation=SETTINGS))
-        self.failed = False
         self.hot = HOT.format(self.director.maps.version)
         self.rule = Scattered(self.hot.encode(), f"{self.hot}a".encode(), 4)
 

@@ -75,7 +75,7 @@ class Comparison:
             assert self._clients.pop(address).socket.closed
         if self._world.loop.now_s == sent_s:
             # Only a cache answers without a message to another node.
-            self.counts["cache hits"] += sum(line.startswith("GET ") for line in lines)
+            self.counts["cache hits"] += sum(line.startswith(("GET ", "EXISTS ")) for line in lines)
         split_keys |= self._find_split_keys()
         for position, (line, answer) in enumerate(zip(lines, pages, strict=True)):
             keys = list_keys(shlex.split(line))

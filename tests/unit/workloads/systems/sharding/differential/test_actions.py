@@ -12,6 +12,7 @@ import re
 import time
 from collections import Counter
 from contextlib import closing
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -36,6 +37,8 @@ MAX_MAP_DELAY_S = 0.3
 MAX_STAGE_S = 20
 MAX_WARM_UPS = 60
 MAX_PIPELINE_S = 2.5
+MAX_READ_S = 0.3
+"""A read replica may wait for a heartbeat."""
 LOAD_REPORT_S = 0.5
 EXPIRY_TICK_S = 0.05
 """A follower may see an expired key until its leader's next tick."""
@@ -121,8 +124,11 @@ class Run:
         self.comparison.note(
             f"{type(action).__name__}.{start.__name__}, maps are late by {self.map_delays_s}"
         )
+        # After clients have beaten the action to its keys, it gets a head start.
+        pause_s = MAX_MAP_DELAY_S if action.failed else self.rng.choice((0, self.rng.uniform(0, 0.02)))
+        action.failed = False
         start()
-        rest(self.world, self.rng.choice((0, self.rng.uniform(0, 0.02))))
+        rest(self.world, pause_s)
         end_s = self.world.loop.now_s + MAX_STAGE_S
         while not action.failed and not all(is_done(node.maps.current) for node in self.world.nodes.values()):
             assert self.world.loop.now_s < end_s, f"{type(action).__name__}.{start.__name__} does not end"
@@ -135,8 +141,8 @@ class Run:
             self._pass_deadline_if_near()
             if attempt % 20 == 1:
                 self._send(action.reset + action.warm_up, first_key="k")
-            for name in self.world.names:
-                self._send(action.warm_up, name, first_key="k")
+            for name, template in product(self.world.names, action.warm_up):
+                self._send([template], name, first_key="k")
             if action.count_served() > served:
                 return
             rest(self.world, 0.1)
@@ -188,9 +194,10 @@ class Run:
         earliest_s, latest_s = self.expiry_s
         self.expiry_s = None
         reads = [f"{name} {self.action.hot}{key}" for name in ("GET", "EXISTS") for key in "klh"]
-        rest(self.world, earliest_s - 0.3 - loop.now_s)
+        rest(self.world, earliest_s - MAX_READ_S - 0.05 - loop.now_s)
         for name in self.world.names:
-            self.comparison.send(name, *reads)
+            if loop.now_s < earliest_s - MAX_READ_S:
+                self.comparison.send(name, *reads)
         has_readers = any(shard.readers for shard in self.action.director.maps.current.shards.values())
         rest(self.world, latest_s + (EXPIRY_TICK_S if has_readers else 0.001) - loop.now_s)
         expired = self.reference.expire()
@@ -236,6 +243,7 @@ RULES = (actions.Cache, actions.SubShard, actions.ReadReplicas)
 ACTIONS = (actions.Move, actions.Leadership, actions.Split, actions.Scatter, *RULES)
 PAIRS = [(kind, rule) for kind in ACTIONS for rule in RULES if kind is not rule]
 PAIRS.remove((actions.Scatter, actions.SubShard))  # A counter exists, so its key cannot be scattered.
+PAIRS.remove((actions.Cache, actions.SubShard))  # A split counter cannot be cached.
 
 
 @pytest.mark.slow
