@@ -81,7 +81,7 @@ def run(
             as_json,
             out,
         )
-    if not result.operations or (result.result == "valid" and not events.has_observation):
+    if not result.operations or (result.result == "valid" and not events.has_success):
         problem = "no operation in it succeeded and read a `value`, which proves nothing"
         return _report_failure(f"{events.name}: {problem}", as_json, out)
     print(_format_output(result, as_json, consistency), file=out)

@@ -54,7 +54,7 @@ class HistoryReader:
 
     def __init__(self, path: Path | None) -> None:
         self.name = "standard input" if path is None else str(path)
-        self.has_observation = False
+        self.has_success = False
         """Whether an operation that was read so far has succeeded, and has shown something of the state."""
         self._path = path
         self._shifts = [(0, 0)]
@@ -88,8 +88,8 @@ class HistoryReader:
                     if line - count != shift:
                         shift = line - count
                         self._shifts.append((count, shift))
-                    if not self.has_observation:
-                        self.has_observation = _is_observation(event)
+                    if not self.has_success:
+                        self.has_success = _is_observation(event)
                     yield event
         except DECOMPRESSION_ERRORS as error:
             raise HistoryError(f"{self.name}: the compressed file is cut off or damaged: {error}") from error

@@ -71,7 +71,7 @@ def check_file(
         operations = pair_events(_require_transactions(stream) if model is None else stream)
         transactions = from_operations(extract_keys(operations))
     else:
-        events.has_observation = "ok" in transactions.outcomes
+        events.has_success = "ok" in transactions.outcomes
     for key in transactions.keys:
         if model in MODELS and key.function not in ("", MODELS[model]):
             raise CheckerError(f"the writes to {key.name} are not those of {model}: omit --model")

@@ -52,7 +52,7 @@ class Controller:
         self._maps = maps
         self._send = send
         self._emitter = emitter
-        self._scatterer = Scatterer(self, maps, send, version_of)
+        self._scatterer = Scatterer(self.change, maps, send, version_of)
         self._writing = False
         self._founded: set[GroupId] = set()
         """The groups that are known to have their initial ranges."""

@@ -11,7 +11,6 @@ Nothing is stored under a pending rule, so a new leader of the directory simply 
 """
 
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING
 
 import msgspec
 from msgspec.structs import replace
@@ -26,9 +25,6 @@ from ..store import steps
 from ..versions import check_versions
 from . import changes
 from .maps import MapCache
-
-if TYPE_CHECKING:
-    from .controller import Controller, SendToGroup
 
 PENDING_RULES_VERSION = 2
 """The first version of a node that knows pending rules (versions.py)."""
@@ -51,12 +47,13 @@ class Scatterer:
 
     def __init__(
         self,
-        controller: "Controller",
+        change: Callable[[ShardMap, Callable[[bool], None]], bool],
         maps: MapCache,
-        send: "SendToGroup",
+        send: Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None],
         version_of: Callable[[str], int | None],
     ) -> None:
-        self._controller = controller
+        """`change` and `send` are the controller's functions that write a map and reach a group."""
+        self._change = change
         self._maps = maps
         self._send = send
         self._version_of = version_of
@@ -81,7 +78,7 @@ class Scatterer:
             else:
                 on_done(_MAP_CHANGED)
 
-        if self._attempt is not None or not self._controller.change(announced, on_announced):
+        if self._attempt is not None or not self._change(announced, on_announced):
             on_done(_MAP_CHANGED)
 
     def advance(self, current: ShardMap) -> None:
@@ -96,9 +93,9 @@ class Scatterer:
                 self._attempt = None
                 attempt.on_done("" if attempt.rule in current.rules else attempt.failure or _MAP_CHANGED)
         elif attempt is None or attempt.failure or attempt.last_move != current.last_move:
-            self._controller.change(changes.drop_rule(current, pending), lambda _: None)
+            self._change(changes.drop_rule(current, pending), lambda _: None)
         elif attempt.failure is not None:
-            self._controller.change(changes.set_rule(current, attempt.rule), lambda _: None)
+            self._change(changes.set_rule(current, attempt.rule), lambda _: None)
 
     def stop(self) -> None:
         """Gives up the pending rule, because this node no longer leads the directory."""
