@@ -160,7 +160,7 @@ def test_a_counter_at_its_end_overflows_with_the_redis_error(member: Member) -> 
     assert member.run("GET", "n") == b"9223372036854775807"
     member.run("SET", "n", str(-(2**63)))
     assert member.run("DECR", "n") == "-ERR increment or decrement would overflow"
-    assert member.run("DECRBY", "n", str(-(2**63))) == "-ERR value is not an integer or out of range"
+    assert member.run("DECRBY", "n", str(-(2**63))) == "-ERR decrement would overflow"
 
 
 @pytest.mark.parametrize(

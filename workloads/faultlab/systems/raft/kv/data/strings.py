@@ -120,8 +120,10 @@ def _prepare_increment(sign: int, args: list[bytes]) -> Prepared:
     if len(args[1]) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
     step = 1 if len(args) == 2 else parse_integer(args[2])
-    if step is None or step * sign > INT64_MAX:
+    if step is None:
         return NOT_AN_INTEGER
+    if step * sign > INT64_MAX:
+        return error_line("ERR decrement would overflow")
     return encode((_INCR, args[1], step * sign))
 
 
