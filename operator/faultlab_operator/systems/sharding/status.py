@@ -109,7 +109,7 @@ def _compute_overloaded_condition(nodes: Sequence[NodeStatus]) -> ConditionValue
     """Returns a condition that is true if a node refuses at least one operation a second."""
     overloaded = [node.name for node in nodes if (node.refused_per_second or 0) >= 1]
     if not overloaded:
-        return False, "WithinCapacity", "no node refuses operations"
+        return False, "WithinCapacity", "every node is within its capacity"
     verb = pluralize(len(overloaded), "refuses", "refuse")
     return (
         True,
