@@ -105,6 +105,18 @@ def test_with_a_time_to_live_an_answer_is_stale_but_never_older_than_allowed():
     assert stale > 100
 
 
+def test_a_node_that_cannot_learn_of_new_settings_drops_copies_with_a_time_to_live():
+    world, _, at = cache_the_star(for_ms=60_000, mode="ttl")
+    world.ask("GET", "star", at=at)
+    rest(world, 1)
+    assert is_cached(world, at)
+
+    world.down.update(name for name in world.names if name != at)
+    rest(world, 0.5)
+
+    assert not is_cached(world, at)
+
+
 @pytest.mark.parametrize(("for_ms", "lease_s"), [(300, 0.3), (60_000, 1.0)])
 def test_a_holder_that_is_cut_off_delays_a_write_for_one_lease_at_most(for_ms, lease_s):
     world, leader, holder = cache_the_star(for_ms=for_ms)

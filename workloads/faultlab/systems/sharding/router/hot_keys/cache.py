@@ -21,7 +21,7 @@ from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.systems.sharding.directory.maps import MapCache
 from faultlab.systems.sharding.leases import MAX_CLOCK_DRIFT
-from faultlab.systems.sharding.placement.shard_map import Cached, GroupId, ShardMap
+from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Cached, GroupId, ShardMap
 from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
 from faultlab.systems.sharding.router.router import Router
 from faultlab.systems.sharding.service import AdmissionControl
@@ -98,7 +98,14 @@ class HotKeyCache:
         self._leases.pop(key, None)
 
     def expire(self) -> None:
-        """Frees the replies of leases that have run out. Call it periodically."""
+        """Frees the replies of leases that have run out. Call it periodically.
+
+        In mode "ttl", a node that is cut off from the directory frees all, since it may miss new settings.
+        """
+        current = self._maps.current
+        is_cut_off = 2 * len(self._maps.list_unreachable(DIRECTORY)) > len(self._maps.members_of(DIRECTORY))
+        if is_cut_off and current is not None and current.mitigation.cache_mode == "ttl":
+            self._leases.clear()
         now_s = self._timer.time()
         self._leases = {key: lease for key, lease in self._leases.items() if now_s < lease.ends_s}
 
