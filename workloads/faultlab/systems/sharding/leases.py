@@ -115,7 +115,7 @@ class LeaseKeeper:
     def submit(self, command: bytes, slot: Slot) -> None:
         """Proposes a write or a step, as soon as no lease is in its way.
 
-        The reply to a LEASE step is the granted length in milliseconds, or 0.
+        The reply to a LEASE step is the granted length in milliseconds with the result of its read, or 0.
         """
         leased = self._store.ownership.leases.keys() | self._granting
         if not leased and command[1] != Step.LEASE:
@@ -213,17 +213,21 @@ class LeaseKeeper:
         while self._requests and not self._writes:
             request = self._requests.pop()
             if self._knows_leases(self._member.group):
-                self._granting[request.args[1]] += 1
-                on_reply = partial(self._on_granted, request.args[1], request.slot)
-                self._member.node.submit(Kind.WRITE, request.command, CallbackSlot(on_reply))
+                *step, read = request.args
+                self._granting[step[1]] += 1
+                on_reply = partial(self._on_granted, step[1], read, request.slot)
+                self._member.node.submit(Kind.WRITE, msgspec.msgpack.encode(step), CallbackSlot(on_reply))
             else:
                 request.slot.resolve(0, None, None)
 
-    def _on_granted(self, key: bytes, slot: Slot, result: Result) -> None:
-        """Answers a request for a lease with its length, which is cut short at the key's deadline."""
+    def _on_granted(self, key: bytes, read: bytes | None, slot: Slot, length_ms: Result) -> None:
+        """Answers a request for a lease, which is cut short at the key's deadline."""
         self._granting -= Counter((key,))
         data = self._store.data
-        if isinstance(result, int) and key in data.expires:
-            result = max(0, min(result, data.expires[key] - max(data.now_ms, self._clock.wall_ms())))
-        slot.resolve(result, None, None)
+        if isinstance(length_ms, int) and key in data.expires:
+            length_ms = min(length_ms, data.expires[key] - max(data.now_ms, self._clock.wall_ms()))
+        if isinstance(length_ms, int) and length_ms > 0:
+            slot.resolve([length_ms, read and self._store.read(read)], None, None)
+        else:
+            slot.resolve(0 if isinstance(length_ms, int) else length_ms, None, None)
         self._timer.call_soon(self._advance)

@@ -145,9 +145,14 @@ def encode_require_map_version(map_version: int) -> bytes:
     return _encode((Step.KNOW, map_version))
 
 
-def encode_lease(key: bytes, holder: str, length_ms: int, map_version: int) -> bytes:
-    """Encodes the step that gives the node `holder`, whose map has this version, a read lease on a key."""
-    return _encode((Step.LEASE, key, holder, length_ms, map_version))
+def encode_lease_request(
+    key: bytes, holder: str, length_ms: int, map_version: int, read: bytes | None
+) -> bytes:
+    """Encodes the request of the node `holder`, whose map has this version, for a read lease on a key.
+
+    The leader logs it as a step without `read`, and answers that read with the grant.
+    """
+    return _encode((Step.LEASE, key, holder, length_ms, map_version, read))
 
 
 def encode_release(key: bytes, lease_ids: Sequence[int]) -> bytes:

@@ -87,12 +87,12 @@ def test_the_sum_is_exact_whatever_arrives_late(seed):
 def test_a_key_is_either_leased_or_split():
     shard = Shard()
     shard.write(command("SET", KEY, 0))
-    assert shard.write(steps.encode_lease(KEY, "n1", 100, 1)) == 100
+    assert shard.write(encode((Step.LEASE, KEY, "n1", 100, 1))) == 100
     lease_id = shard.index
     assert shard.step(Step.OPEN, KEY, 3, 1) == LEASED
     shard.write(steps.encode_release(KEY, [lease_id]))
     shard.step(Step.OPEN, KEY, 3, 1)
-    assert shard.write(steps.encode_lease(KEY, "n1", 100, 1)) == 0
+    assert shard.write(encode((Step.LEASE, KEY, "n1", 100, 1))) == 0
 
 
 def test_the_parts_of_a_legacy_counter_are_absorbed_once():

@@ -1,6 +1,6 @@
 """Serves reads of hot keys from a cache on any node (`Cached`).
 
-A node keeps the replies to reads that it sent during a lease on their key, and drops them with the lease.
+A node keeps the replies that it got with or during a lease on their key, and drops them with the lease.
 
 - By default the key's shard grants the lease, and the key does not change meanwhile (../../leases.py).
 - With `cache_mode` "ttl" the node asks nobody, so a reply may be as old as the lease. Only a write through
@@ -13,6 +13,7 @@ either the state at a time while the read waited, or an earlier state that still
 from collections.abc import Callable
 from functools import partial
 from math import inf
+from typing import Any
 
 import msgspec
 
@@ -25,7 +26,7 @@ from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Cached, Gro
 from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
 from faultlab.systems.sharding.router.router import Router
 from faultlab.systems.sharding.service import AdmissionControl
-from faultlab.systems.sharding.store.steps import encode_lease
+from faultlab.systems.sharding.store.steps import encode_lease_request
 
 MAX_REPLIES = 8
 """The limit on the cached replies for one key. Other reads of the key go to its shard."""
@@ -85,13 +86,13 @@ class HotKeyCache:
             lease = _HeldLease(current.version, waiting=[(command, slot)])
             self._leases[rule.key] = lease
             self._timer.call_later(_PATIENCE_S, self._stop_waiting, rule.key, lease)
-            self._request_lease(current, rule, lease)
+            self._request_lease(current, rule, lease, command)
         elif lease.waiting is not None:
             lease.waiting.append((command, slot))
         else:
             self._serve(rule.key, lease, command, slot)
             if now_s >= lease.renews_s:
-                self._request_lease(current, rule, lease)
+                self._request_lease(current, rule, lease, None)
 
     def evict(self, key: bytes) -> None:
         """Gives up the lease on a key, also if its grant is still on the way."""
@@ -109,8 +110,11 @@ class HotKeyCache:
         now_s = self._timer.time()
         self._leases = {key: lease for key, lease in self._leases.items() if now_s < lease.ends_s}
 
-    def _request_lease(self, current: ShardMap, rule: Cached, lease: _HeldLease) -> None:
-        """Asks the key's shard to grant or extend a lease; in mode "ttl", grants it at once."""
+    def _request_lease(self, current: ShardMap, rule: Cached, lease: _HeldLease, read: bytes | None) -> None:
+        """Asks the key's shard to grant or extend a lease, and for the reply to a first read.
+
+        In mode "ttl", grants the lease at once.
+        """
         now_s = self._timer.time()
         length_ms = min(rule.for_ms, current.mitigation.stale_reads_ms)
         lease.renews_s = inf
@@ -119,20 +123,27 @@ class HotKeyCache:
             lease.ends_s = now_s + length_ms / 1000
             self._stop_waiting(rule.key, lease)
             return
-        on_reply = partial(self._on_lease_reply, rule.key, lease, now_s)
+        on_reply = partial(self._on_lease_reply, rule.key, lease, now_s, read)
         group = self._maps.group_of(rule.key)
         if group is not None and self._knows_leases(group):
-            step = encode_lease(rule.key, self._node, min(length_ms, MAX_LEASE_MS), current.version)
+            step = encode_lease_request(
+                rule.key, self._node, min(length_ms, MAX_LEASE_MS), current.version, read
+            )
             self._router.send_internal(group, Kind.WRITE, step, CallbackSlot(on_reply))
         else:
             on_reply(0)
 
-    def _on_lease_reply(self, key: bytes, lease: _HeldLease, requested_s: float, length_ms: Result) -> None:
+    def _on_lease_reply(
+        self, key: bytes, lease: _HeldLease, requested_s: float, read: bytes | None, grant: Any
+    ) -> None:
         """Starts or extends a granted lease. A lease that has run out stays ended, since the key may have
         changed before the extension.
         """
         now_s = self._timer.time()
-        if isinstance(length_ms, int) and length_ms > 0 and now_s < lease.ends_s:
+        if isinstance(grant, list) and now_s < lease.ends_s:
+            length_ms, result = grant
+            if read is not None and not is_error(result):
+                lease.replies[read] = _Reply(result, None)
             length_s = length_ms / 1000 * (1 - MAX_CLOCK_DRIFT)
             lease.is_granted = True
             lease.ends_s = requested_s + length_s
