@@ -7,8 +7,8 @@ from faultlab.systems.simulations import simulation_of
 pytestmark = pytest.mark.slow
 
 HASHES_OF_SEED_1 = {
-    "raft": "2cbf3d4a1ff23a662d3b1980e7d1717e",
-    "shards": "62b660b74b182b8b004106699e5cc63c",
+    "raft": "de22f6b4781e321bed2a4bbd7948cbc8",
+    "shards": "205077103860be4b3787237d94428a9a",
     "paxos": "3688fdfe7122f8c7dc575f754786b9a9",
     "byzantine": "8f45136697c629a238ca396f7e066e0d",
     "shop": "a857822801cf56b3b5d004b860315155",

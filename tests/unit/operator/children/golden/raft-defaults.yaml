@@ -152,7 +152,7 @@ spec:
         faultlab.dev/system-kind: RaftCluster
         faultlab.dev/system-name: demo
       annotations:
-        faultlab.dev/config-hash: 75ca8b6de7d1350c
+        faultlab.dev/config-hash: ee37677727799409
     spec:
       terminationGracePeriodSeconds: 5
       automountServiceAccountToken: false
@@ -190,6 +190,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: FAULTLAB_MEMORY_LIMIT
+          valueFrom:
+            resourceFieldRef:
+              resource: limits.memory
+              divisor: '1'
         ports:
         - name: client
           containerPort: 7000

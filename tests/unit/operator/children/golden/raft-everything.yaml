@@ -170,7 +170,7 @@ spec:
         faultlab.dev/system-kind: RaftCluster
         faultlab.dev/system-name: demo
       annotations:
-        faultlab.dev/config-hash: e2495728b6e937dd
+        faultlab.dev/config-hash: 8585cbff09763d6d
     spec:
       terminationGracePeriodSeconds: 6
       automountServiceAccountToken: false
@@ -208,6 +208,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: FAULTLAB_MEMORY_LIMIT
+          valueFrom:
+            resourceFieldRef:
+              resource: limits.memory
+              divisor: '1'
         ports:
         - name: client
           containerPort: 7000

@@ -22,7 +22,7 @@ class Group:
     """A group that replies at once."""
 
     def __init__(self, loop):
-        self.loop, self.shard, self.node, self.served = loop, 1, self, []
+        self.loop, self.group, self.shard, self.node, self.served = loop, 1, 1, self, []
         self.store = ShardStore(TokenSpace())
         self.store.apply(Entry(1, 1, steps.encode_found(EVERYTHING)))
 
