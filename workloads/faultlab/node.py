@@ -74,15 +74,11 @@ def _build_parser() -> argparse.ArgumentParser:
 
 def _add_raft_arguments(parser: argparse.ArgumentParser) -> None:
     """Adds `--config`, `--bootstrap`, `--replace` and the options that all members have."""
-    parser.add_argument(
-        "--config",
-        type=Path,
-        required=True,
-        metavar="FILE",
-        help='JSON, the same for all members: {"cluster": "demo", "members": [{"name": "demo-0", "host":'
+    _add_member_arguments(
+        parser,
+        'JSON, the same for all members: {"cluster": "demo", "members": [{"name": "demo-0", "host":'
         ' "10.0.0.1"}, ...], "dataDir": "/data"}; docs/systems/raft.md has a whole one',
     )
-    _add_member_arguments(parser)
     one_start = parser.add_mutually_exclusive_group()
     one_start.add_argument(
         "--bootstrap",
@@ -95,34 +91,6 @@ def _add_raft_arguments(parser: argparse.ArgumentParser) -> None:
         help="this member has lost its data: have the leader replace it, and start under the new id. For one"
         " start: each makes a new id, so it does not belong into a unit file",
     )
-
-
-def _add_hosted_arguments(parser: argparse.ArgumentParser) -> None:
-    """Adds the options of a member of a hosted protocol: `--config` and those of all members."""
-    parser.add_argument(
-        "--config",
-        type=Path,
-        required=True,
-        metavar="FILE",
-        help='JSON, the same for all members: {"cluster": "demo", "members": [{"name": "demo-0", "host":'
-        ' "10.0.0.1", "role": "..."}, ...], "dataDir": "/data"};'
-        " docs/contributing/add-a-system.md says more",
-    )
-    _add_member_arguments(parser)
-
-
-def _add_shards_arguments(parser: argparse.ArgumentParser) -> None:
-    """Adds the options of a member of a ShardedStore: `--config` and those of all members."""
-    parser.add_argument(
-        "--config",
-        type=Path,
-        required=True,
-        metavar="FILE",
-        help='JSON, the same for all: {"cluster": "demo", "directory": ["demo-0"], "settings": {"nodes":'
-        ' [{"address": {"name": "demo-0", "host": "10.0.0.1"}}, ...]}}; docs/reference/system-commands.md'
-        " has a whole one",
-    )
-    _add_member_arguments(parser)
 
 
 def _add_lockers_arguments(parser: argparse.ArgumentParser) -> None:
@@ -146,8 +114,9 @@ def _add_dashboard_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--reports-port", type=int, default=PEER_PORT, help="default: %(default)s")
 
 
-def _add_member_arguments(parser: argparse.ArgumentParser) -> None:
-    """Adds `--member` and `--listen`, which the members of all systems have."""
+def _add_member_arguments(parser: argparse.ArgumentParser, config_help: str) -> None:
+    """Adds the options that all members have: `--config`, `--member` and `--listen`."""
+    parser.add_argument("--config", type=Path, required=True, metavar="FILE", help=config_help)
     parser.add_argument(
         "--member",
         default=os.environ.get("POD_NAME"),
@@ -172,18 +141,6 @@ def _run_hosted(package: str, arguments: argparse.Namespace) -> None:
     system = import_module(f"{package_of(package)}.system").SYSTEM
     log_to_stderr()
     run(lambda: HostedMember(system, config, arguments.member, arguments.listen))
-
-
-def _add_failover_agent_arguments(parser: argparse.ArgumentParser) -> None:
-    """Adds `--config` and the options that all members have."""
-    parser.add_argument(
-        "--config",
-        type=Path,
-        required=True,
-        metavar="FILE",
-        help="a GroupConfig with KeeperSettings, as JSON",
-    )
-    _add_member_arguments(parser)
 
 
 def _run_failover_agent(arguments: argparse.Namespace) -> None:
@@ -295,7 +252,12 @@ def _build_hosted_program(summary: str, *, package: str) -> Program:
     return Program(
         summary,
         f"One member of {summary}.",
-        _add_hosted_arguments,
+        partial(
+            _add_member_arguments,
+            config_help='JSON, the same for all members: {"cluster": "demo", "members":'
+            ' [{"name": "demo-0", "host": "10.0.0.1", "role": "..."}, ...], "dataDir": "/data"};'
+            " docs/contributing/add-a-system.md says more",
+        ),
         partial(_run_hosted, package),
     )
 
@@ -320,13 +282,21 @@ PROGRAMS: Final = {
         summary="a key-value store in shards, each replicated by Raft",
         description="One node of a ShardedStore: clients (RESP), peers and admin HTTP on the ports that the"
         " configuration gives it.",
-        add_arguments=_add_shards_arguments,
+        add_arguments=partial(
+            _add_member_arguments,
+            config_help='JSON, the same for all: {"cluster": "demo", "directory": ["demo-0"], "settings":'
+            ' {"nodes": [{"address": {"name": "demo-0", "host": "10.0.0.1"}}, ...]}};'
+            " docs/reference/system-commands.md has a whole one",
+        ),
         run=_run_shards,
     ),
     "keeper": Program(
         summary="the failover agent of one PostgreSQL server of a ReplicatedStore",
         description="Elects a primary with the other failover agents, and promotes or attaches its server.",
-        add_arguments=_add_failover_agent_arguments,
+        add_arguments=partial(
+            _add_member_arguments,
+            config_help="a GroupConfig with KeeperSettings, as JSON",
+        ),
         run=_run_failover_agent,
     ),
     "lockers": Program(

@@ -89,13 +89,6 @@ class RaftMember(MemberShell):
             seed,
             identity.start,
         )
-        if identity.start == "bootstrap":
-            log.warning(
-                "%s bootstraps a new cluster with %s: later starts must not allow that, or a majority that "
-                "loses its data bootstraps another, empty one",
-                member,
-                ", ".join(peer.name for peer in config.members),
-            )
         core, store, self._storage, recovered = assemble(config, identity, self._files, rng, self._clock)
         self._replay_until = recovered.hard_state.commit
         self._reporter = EventReporter(member, self._clock, tick_s(config), secrets.token_hex(8))

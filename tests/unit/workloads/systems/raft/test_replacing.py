@@ -40,7 +40,7 @@ def test_one_that_slips_through_is_refused_by_its_peers_by_its_uuid(make_cluster
     """Second line: the configuration file still says that the cluster is new."""
     cluster = make_cluster(3)
     cluster.leader()
-    assert "bootstraps a new cluster" in cluster.log_text(2)
+    assert "(bootstrap)" in cluster.log_text(2)
     lose_data(cluster, 2)
     cluster.start(2)
     assert ended(cluster, 2) == 65
