@@ -33,7 +33,7 @@ SPLIT = "-SPLIT "
 """The prefix of the refusal of a command that needs a counter's parts. No client sees it."""
 MAX_BASE = 2**62
 MAX_PART = 2**54
-"""With up to 256 parts, the base and the parts add up to less than 2**63."""
+"""The bound on a part of a counter. A base and up to 256 parts then add up to less than 2**63."""
 _VERSION_SHIFT = 32
 """An epoch has a map version in its high bits, so that the epochs of different keys can be compared."""
 _INDEPENDENT_OF_VALUE = frozenset((Op.EXISTS, Op.TYPE, Op.TTL))
