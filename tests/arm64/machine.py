@@ -35,7 +35,6 @@ WHEELS = ("msgspec", "psutil", "pyroute2", "pytest", "pytest-timeout", "redis")
 SOURCES = (
     "chaos/faultlab_chaos",
     "workloads/faultlab/__init__.py",
-    "workloads/faultlab/aliases.py",
     "workloads/faultlab/linux_calls.py",
     "workloads/faultlab/runtime",
     "tests/__init__.py",

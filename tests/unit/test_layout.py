@@ -171,7 +171,7 @@ def test_shared_code_names_no_hosted_protocol() -> None:
         homes |= {package / "course" / part for part in ("experiments", "exercises", "sandbox")}
         modules = [path for path in package.rglob("*.py") if not homes & {*path.parents}]
         found = {str(path.relative_to(package)) for path in modules if named.search(path.read_text())}
-        assert found - {"load/drivers/__init__.py", "aliases.py"} == {"systems/__init__.py"}
+        assert found - {"load/drivers/__init__.py"} == {"systems/__init__.py"}
 
 
 @pytest.mark.slow

@@ -2,12 +2,9 @@
 
 import logging
 
-from faultlab.aliases import install_finder
 
 # The version of package, chart and image. After changing it, run `make generate`.
 __version__ = "0.6.0"
 
 # A library logs nothing by default: programs that want its log set up handlers of their own.
 logging.getLogger("faultlab").addHandler(logging.NullHandler())
-
-install_finder()

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, Prot
 
 import msgspec
 
-from faultlab.aliases import add_released_names
 from faultlab.contract.replacement import Replacement
 from faultlab_chaos.contract.wire import AnyInjection, InjectionState
 from faultlab_operator.faults.pods import ContainerChoice, PodLocation
@@ -392,6 +391,3 @@ class FaultKind(NamedTuple, Generic[FaultT]):
         """Describes the fault's effect and targets, as in "pauses demo-0"."""
         verb = self.verb_for(fault) or self.verb
         return f"{getattr(verb, form)} {fault.status.shown} {verb.manner}".rstrip()
-
-
-add_released_names(__name__)

@@ -8,7 +8,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from faultlab.aliases import add_released_names
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event
@@ -155,6 +154,3 @@ class Check(Generic[ByT]):
 def make_default_phrases(name: str) -> tuple[str, str]:
     """Returns the texts (`held`, `violated`) for a check of which only the name is known."""
     return f"{name} held", f"{name} was violated"
-
-
-add_released_names(__name__)

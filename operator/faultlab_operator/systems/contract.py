@@ -4,7 +4,6 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, 
 from copy import copy
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeVar
 
-from faultlab.aliases import add_released_names
 from faultlab.contract.facts import HasFacts
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.run import HeatMap, MemberView, PartRecord, RunEvent, TableRecord
@@ -392,6 +391,3 @@ class System(Generic[ResourceT]):
             if name not in _GROUP_BY_FIELD:
                 raise AttributeError(f"a System has no field {name}")
             return getattr(getattr(self, _GROUP_BY_FIELD[name]), name)
-
-
-add_released_names(__name__)

@@ -16,7 +16,6 @@ from typing import Protocol as Structural
 
 import msgspec
 
-from faultlab.aliases import add_released_names
 from faultlab.contract.facts import Facts
 from faultlab.contract.member import Weight
 
@@ -301,6 +300,3 @@ class Part(ProtocolRole[StateT]):
     def _emit_event(self, event: str, message: str, **fields: Any) -> None:
         """Emits an event through `tell`, the earlier name of `emit`."""
         self.tell(event, message, **fields)
-
-
-add_released_names(__name__)

@@ -9,7 +9,6 @@ from typing import Any, ClassVar, NamedTuple
 
 import msgspec
 
-from faultlab.aliases import add_released_names
 from faultlab.runtime.hosted.protocol import Message
 from faultlab.runtime.hosted.system import HostedSystem
 from faultlab.text import format_count
@@ -273,6 +272,3 @@ def formatter_of(system: HostedSystem, states: Mapping[str, str], routine: type[
         return all(isinstance(message, routine) for message in decode(event.data))
 
     return TraceFormatter(format_frame, is_routine, states)
-
-
-add_released_names(__name__)

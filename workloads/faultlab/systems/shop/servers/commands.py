@@ -5,7 +5,6 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from faultlab.aliases import add_released_names
 from faultlab.contract.shop import Order
 
 LOCK_TIMEOUT_MS: Final = 1000
@@ -150,6 +149,3 @@ class Acknowledge(NamedTuple):
     """Removes a delivery from its queue. After a lost connection it has no effect."""
 
     tag: int
-
-
-add_released_names(__name__)
