@@ -24,9 +24,9 @@ from typing import Any, Final
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from faultlab.course import play
-from faultlab.course.sandbox import Start, link
-from faultlab.course.sandbox.challenges import load_challenges
+from faultlab_course import play
+from faultlab_course.sandbox import Start, link
+from faultlab_course.sandbox.challenges import load_challenges
 from faultlab_operator.http.manual import FOLDER, Manual
 
 from common.arguments import file_argument

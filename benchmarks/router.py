@@ -14,12 +14,12 @@ from datetime import datetime
 from pathlib import Path
 
 from faultlab.garbage_collector import pause_garbage_collector
-from faultlab.maelstrom.options import Options, numbered_nodes
-from faultlab.maelstrom.processes import ProcessHost
-from faultlab.maelstrom.router.journal import MAX_MESSAGES
-from faultlab.maelstrom.router.network import Network
 from faultlab.sim.loop import MS
 from faultlab.sim.streams import RandomStreams
+from faultlab_course.maelstrom.options import Options, numbered_nodes
+from faultlab_course.maelstrom.processes import ProcessHost
+from faultlab_course.maelstrom.router.journal import MAX_MESSAGES
+from faultlab_course.maelstrom.router.network import Network
 
 from common.arguments import file_argument
 

@@ -21,7 +21,7 @@ from typing import Any, Final
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from faultlab.course.sandbox import Start, link
+from faultlab_course.sandbox import Start, link
 from faultlab_operator.http.manual import FOLDER, Manual
 
 from common.arguments import file_argument

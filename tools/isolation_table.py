@@ -15,9 +15,9 @@ from typing import Final, NamedTuple
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
-from faultlab.course.lesson import Live
 from faultlab_cli.library import SCENARIOS
-from faultlab_operator.course.scenarios import build_lesson_manifest, is_run_of
+from faultlab_course.lesson import Live
+from faultlab_course.real_runs.scenarios import build_lesson_manifest, is_run_of
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import read_record, read_verdict
 

@@ -21,8 +21,8 @@ from pathlib import Path
 import yaml
 from PIL import Image
 
-from faultlab.course.sandbox import Start, link
-from faultlab.course.sandbox.challenges import get_challenge
+from faultlab_course.sandbox import Start, link
+from faultlab_course.sandbox.challenges import get_challenge
 
 from tests.unit.operator.http.browser import CHROMIUM, Browser, browser
 from tests.unit.operator.http.student import LEARN, TIMEOUT_S, serving_site

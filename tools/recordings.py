@@ -11,15 +11,15 @@ from pathlib import Path
 
 import msgspec
 
-from faultlab.course import catalogue, play, recordings
-from faultlab.course.errors import CourseError
-from faultlab.course.lesson import Lesson
-from faultlab.course.run import Run, Value
 from faultlab_cli.errors import CliError
-from faultlab_cli.learn.live import run_live
 from faultlab_cli.library import SCENARIOS
-from faultlab_operator.course.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
-from faultlab_operator.course.stored import read_lesson_run
+from faultlab_course import catalogue, play, recordings
+from faultlab_course.cli.learn.live import run_live
+from faultlab_course.errors import CourseError
+from faultlab_course.lesson import Lesson
+from faultlab_course.real_runs.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
+from faultlab_course.real_runs.stored import read_lesson_run
+from faultlab_course.run import Run, Value
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import read_record
 

@@ -24,7 +24,7 @@ npm run --silent diagram -- --outDir node_modules/.diagram
 npm run --silent player -- --outDir node_modules/.player
 if ! diff -r node_modules/.page ../operator/faultlab_operator/http/web_ui/page ||
   ! diff -r node_modules/.report ../operator/faultlab_operator/report/built ||
-  ! diff -r node_modules/.player ../operator/faultlab_operator/http/built_player ||
+  ! diff -r node_modules/.player ../course/faultlab_course/http/built_player ||
   ! diff -r node_modules/.diagram ../workloads/faultlab/sim/assets ||
   ! diff -r node_modules/.locust ../workloads/faultlab/load/page; then
   echo "a built page is not what web/ makes: run make page, and commit what it writes" >&2

@@ -3,7 +3,7 @@
 export default {
   publicDir: "player",
   build: {
-    outDir: "../operator/faultlab_operator/http/built_player",
+    outDir: "../course/faultlab_course/http/built_player",
     emptyOutDir: true,
     target: "es2022",
     cssCodeSplit: false,

@@ -100,7 +100,7 @@ def _faultlab(
         typer.echo(f"faultlab {__version__}")
         raise typer.Exit
     if ctx.invoked_subcommand is None:
-        from faultlab_cli.learn.welcome import print_welcome
+        from faultlab_cli.commands.welcome import print_welcome
 
         print_welcome(chain.from_iterable(COMMANDS.values()))
         # Fail, so that a script whose arguments were empty by mistake does not continue as after a Pass.

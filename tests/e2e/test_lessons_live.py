@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from faultlab.course import catalogue, play
-from faultlab.course.run import Run
-from faultlab_cli.learn import lesson_flow, live
-from faultlab_cli.learn.dialogue import Dialogue
-from faultlab_operator.course.stored import read_lesson_run
+from faultlab_course import catalogue, play
+from faultlab_course.cli.learn import lesson_flow, live
+from faultlab_course.cli.learn.dialogue import Dialogue
+from faultlab_course.real_runs.stored import read_lesson_run
+from faultlab_course.run import Run
 
 from tests.e2e.lab import Lab
 from tests.support.kernel import skip_if_scenario_cannot_run

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from faultlab.maelstrom.options import Options, numbered_nodes
+from faultlab_course.maelstrom.options import Options, numbered_nodes
 
 
 class Subjects(NamedTuple):

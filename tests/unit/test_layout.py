@@ -161,9 +161,9 @@ def test_shared_code_names_no_hosted_protocol() -> None:
     for name in HOSTED:
         users = graph.find_downstream_modules(f"faultlab.systems.{name}", as_package=True)
         course = (
-            "faultlab.course.experiments.",
-            "faultlab.course.exercises.",
-            "faultlab.course.sandbox.engine.",
+            "faultlab_course.experiments.",
+            "faultlab_course.exercises.",
+            "faultlab_course.sandbox.engine.",
         )
         assert not {user for user in users if not user.startswith(course)}
         named = re.compile(rf'"{name}"|\bfaultlab\.systems\.{name}\b')

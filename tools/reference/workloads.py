@@ -5,12 +5,12 @@ import json
 from collections.abc import Iterable
 from dataclasses import fields
 
-from faultlab.maelstrom.challenges import CHALLENGES
-from faultlab.maelstrom.findings import Check
-from faultlab.maelstrom.judge.general import CHECKS
-from faultlab.maelstrom.options import NEMESES, Options
-from faultlab.maelstrom.protocol import CODES, INIT, Rpc
-from faultlab.maelstrom.workloads import WORKLOADS
+from faultlab_course.maelstrom.challenges import CHALLENGES
+from faultlab_course.maelstrom.findings import Check
+from faultlab_course.maelstrom.judge.general import CHECKS
+from faultlab_course.maelstrom.options import NEMESES, Options
+from faultlab_course.maelstrom.protocol import CODES, INIT, Rpc
+from faultlab_course.maelstrom.workloads import WORKLOADS
 from reference.markdown import blocks, code, prose, table, text
 
 

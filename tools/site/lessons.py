@@ -10,9 +10,9 @@ from typing import Any
 
 import msgspec
 
-from faultlab.course import calls, catalogue
-from faultlab.course.ending import build_suggestions
-from faultlab.course.sandbox import contents as sandbox
+from faultlab_course import calls, catalogue
+from faultlab_course.ending import build_suggestions
+from faultlab_course.sandbox import contents as sandbox
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]

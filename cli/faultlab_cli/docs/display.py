@@ -60,7 +60,7 @@ def serve(anchor: Anchor, port: int, open_browser: bool) -> None:
     """
     import asyncio
 
-    from faultlab_cli.learn import web_launcher, web_server
+    from faultlab_course.cli.learn import web_launcher, web_server
 
     app = web_server.build_manual_application(SITE if has_site(anchor) else None)
     with web_launcher.listen(port, serves_course=has_site(anchor)) as listener:

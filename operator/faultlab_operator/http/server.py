@@ -25,7 +25,8 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from aiohttp import web
 
-from faultlab.course.calls import SANDBOX_CALLS
+from faultlab_course.calls import SANDBOX_CALLS
+from faultlab_course.http.player import Player, bind_calls
 from faultlab_operator.core import WorkQueue
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.http.access import Access
@@ -39,7 +40,6 @@ from faultlab_operator.http.load_events import LoadEventPublisher
 from faultlab_operator.http.load_list import LoadList
 from faultlab_operator.http.locust import LocustProxy
 from faultlab_operator.http.manual import Manual
-from faultlab_operator.http.player import Player, bind_calls
 from faultlab_operator.http.scraping import ScrapeProxy
 from faultlab_operator.http.web_ui.files import PageFiles
 from faultlab_operator.http.web_ui.lab_snapshot import LabSnapshots

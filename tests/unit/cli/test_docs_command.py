@@ -10,9 +10,9 @@ from typer.testing import CliRunner, Result
 
 from faultlab_cli.docs import display, topics
 from faultlab_cli.errors import CliError
-from faultlab_cli.learn import web_launcher
 from faultlab_cli.main import app
 from faultlab_cli.terminal import browser
+from faultlab_course.cli.learn import web_launcher
 from faultlab_operator.manual import pages
 
 from tests.support import ROOT

@@ -14,8 +14,8 @@ from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 from yarl import URL
 
-from faultlab_cli.learn.web_server import build_manual_application
 from faultlab_cli.library import SCENARIOS
+from faultlab_course.cli.learn.web_server import build_manual_application
 from faultlab_operator.manual import pages
 from faultlab_operator.manual.diagrams import render_diagram
 

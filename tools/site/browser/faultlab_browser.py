@@ -1,8 +1,8 @@
 """What the site's worker calls in Pyodide."""
 
-from faultlab.course import calls
+from faultlab_course import calls
 
-CALLS = calls.CALLS | {calls.CHECK_CALL: "faultlab.course.exercises.checking:check"}
+CALLS = calls.CALLS | {calls.CHECK_CALL: "faultlab_course.exercises.checking:check"}
 """The browser isolates a student's code, so here it runs in the engine's own process."""
 
 

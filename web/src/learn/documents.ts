@@ -1,4 +1,4 @@
-/** What `faultlab.course` sends, as JSON. Python leaves out fields that have their default. */
+/** What `faultlab_course` sends, as JSON. Python leaves out fields that have their default. */
 
 import type { Panel } from "./mechanism/panels.ts";
 

@@ -6,7 +6,7 @@ export class PythonError extends Error {
   }
 }
 
-/** What `faultlab.course.calls.answer` returns. */
+/** What `faultlab_course.calls.answer` returns. */
 export type Answer<T> = { result: T } | { error: string; fatal?: boolean };
 
 /** Sends `change` when `state` changes. */

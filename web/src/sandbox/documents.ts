@@ -1,4 +1,4 @@
-/** What `faultlab.course.sandbox` sends, as JSON; its `documents.py` explains the fields. */
+/** What `faultlab_course.sandbox` sends, as JSON; its `documents.py` explains the fields. */
 
 import type { Member } from "../learn/documents.ts";
 import type { Panel, Tone } from "../learn/mechanism/panels.ts";

@@ -6,10 +6,10 @@ from collections.abc import AsyncIterator
 
 from aiohttp import web
 
+from faultlab_course.http.lessons import CourseHandlers
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.web_ui.actions import Actions
 from faultlab_operator.http.web_ui.journal import Journal
-from faultlab_operator.http.web_ui.lessons import CourseHandlers
 from faultlab_operator.http.web_ui.replays import ReplayHandlers
 from faultlab_operator.http.web_ui.stream import LabStream
 from faultlab_operator.http.web_ui.watcher import LabWatcher

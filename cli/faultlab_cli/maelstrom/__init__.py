@@ -1,1 +1,0 @@
-"""`faultlab test`: from its options to runs of `faultlab.maelstrom`, their files, and the terminal."""

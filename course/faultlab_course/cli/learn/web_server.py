@@ -1,0 +1,99 @@
+"""The local server of `faultlab sandbox`, `faultlab learn --web` and `faultlab docs`.
+
+An exercise runs posted code as the user, so no other web page and no other user may make a call:
+
+- The server listens only on loopback.
+- The Host header must be a loopback name, which stops DNS rebinding.
+- An Origin header must be the server's own.
+- Every request but GET and HEAD needs the token, which is new at each start.
+"""
+
+import asyncio
+import hmac
+import re
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from aiohttp import web
+from aiohttp.typedefs import Handler, Middleware
+
+from faultlab_course.calls import CALLS, CHECK_CALL
+from faultlab_course.http import engine as course_engine
+from faultlab_course.http.player import Player, bind_calls
+from faultlab_operator.http import manual
+from faultlab_operator.http.guard import SAFE_METHODS, add_headers, make_guard_middleware
+
+TOKEN_HEADER: Final = "X-Faultlab-Token"
+_LOOPBACK_HOST: Final = re.compile(r"(127\.0\.0\.1|localhost)(:[0-9]{1,5})?")
+"""Any port is accepted, because an SSH tunnel may have another one."""
+_WRONG_TOKEN_MESSAGE: Final = (
+    "This browser does not have the server's current token. Open the link that `faultlab sandbox` or "
+    "`faultlab learn --web` printed in the terminal, and then try again.\n"
+)
+
+
+class _Submission(msgspec.Struct, forbid_unknown_fields=True):
+    """A student's code for an exercise."""
+
+    name: str
+    code: str
+
+
+def build_application(token: str) -> web.Application:
+    """Returns the application: the player under `/learn/`, and the manual's pages that it links to."""
+    app = web.Application(middlewares=[_make_guard(token)])
+    app.on_response_prepare.append(add_headers)
+    calls = bind_calls(app, CALLS) | {CHECK_CALL: _check_exercise}
+    app.add_routes(Player("local", calls).routes())
+    app.router.add_get("/{path:.*}", manual.Manual(manual.FOLDER).serve_file)
+    return app
+
+
+def build_manual_application(site: Path | None) -> web.Application:
+    """Returns an application with only the manual: the built site, or pages rendered on request."""
+    # Rendered pages show a checkout's current files, so they need the guard against DNS rebinding.
+    app = web.Application(middlewares=[] if site else [make_guard_middleware(())])
+    app.router.add_get("/{path:.*}", manual.Manual(site).serve_file)
+    return app
+
+
+def _make_guard(token: str) -> Middleware:
+    """Returns middleware that answers 403 to a foreign Host or Origin, and to a call without the token."""
+
+    @web.middleware
+    async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
+        host = request.headers.get("Host", "")
+        if not _LOOPBACK_HOST.fullmatch(host):
+            raise web.HTTPForbidden(text="The Host header must be 127.0.0.1 or localhost.\n")
+        if request.headers.get("Origin", f"http://{host}") != f"http://{host}":
+            raise web.HTTPForbidden(text="The Origin header must be that of this server's own pages.\n")
+        given = request.headers.get(TOKEN_HEADER, "")
+        if request.method not in SAFE_METHODS and not (given.isascii() and hmac.compare_digest(given, token)):
+            raise web.HTTPForbidden(text=_WRONG_TOKEN_MESSAGE)
+        return await handler(request)
+
+    return guard
+
+
+async def _check_exercise(arguments: str) -> bytes:
+    """Checks a student's code in a process of its own, which is killed if the browser stops waiting."""
+    from faultlab_course.cli.learn import submission
+    from faultlab_course.exercises.exercise import load_definitions
+
+    try:
+        posted = msgspec.json.decode(arguments, type=_Submission)
+    except msgspec.DecodeError as error:
+        return msgspec.json.encode({"error": f"the arguments of {CHECK_CALL} are wrong: {error}"})
+    if posted.name not in load_definitions():
+        return msgspec.json.encode({"error": f"there is no exercise {posted.name[:60]!r}"})
+    process = await course_engine.start_module(submission.__name__, posted.name)
+    try:
+        async with asyncio.timeout(submission.TIMEOUT_S):
+            output, _ = await process.communicate(posted.code.encode())
+        result = submission.decode_result(output, process.returncode)
+    except TimeoutError:
+        result = submission.make_timeout_result(submission.TIMEOUT_S)
+    finally:
+        await course_engine.kill(process)
+    return msgspec.json.encode({"result": result})

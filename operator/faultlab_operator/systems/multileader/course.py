@@ -1,6 +1,0 @@
-"""The facts that a real run of a MultiLeaderStore adds to a lesson."""
-
-from faultlab.course.facts.stores import compute_copy_facts
-from faultlab_operator.systems.course import Teaching
-
-TEACHING = Teaching(facts=lambda run: compute_copy_facts(run.operations, run.fault))
