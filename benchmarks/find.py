@@ -35,12 +35,12 @@ import yaml
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.cluster.contexts import connect_existing
 from faultlab_cli.cluster.kube import Kube
-from faultlab_cli.find.results import RESULTS_FILE, Finding, Results
 from faultlab_cli.library import SCENARIOS
 from faultlab_operator.judge.check_registry import find_check_for_anomaly
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import read_verdict
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout
+from faultlab_search.find.results import RESULTS_FILE, Finding, Results
 
 from common.arguments import file_argument
 

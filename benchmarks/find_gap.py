@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.find.runner import RUNS_FOLDER
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.loaded_run import load_run
+from faultlab_search.find.runner import RUNS_FOLDER
 
 from common.arguments import file_argument
 from find import SHOP, SHOP_SEARCH, Bench

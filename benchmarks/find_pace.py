@@ -20,12 +20,12 @@ import yaml
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.contexts import connect_existing
-from faultlab_cli.find.location import discover_subject
-from faultlab_cli.find.observations import Observation, Traffic
-from faultlab_cli.find.planner import list_experiments
-from faultlab_cli.find.subject import Subject
-from faultlab_cli.find.timelines import append_timeline, get_length_s
-from faultlab_cli.find.trials import PROMPT_RECOVERY_S, SHORT_SETTLE_S, Trial, TrialBuilder
+from faultlab_search.find.location import discover_subject
+from faultlab_search.find.observations import Observation, Traffic
+from faultlab_search.find.planner import list_experiments
+from faultlab_search.find.subject import Subject
+from faultlab_search.find.timelines import append_timeline, get_length_s
+from faultlab_search.find.trials import PROMPT_RECOVERY_S, SHORT_SETTLE_S, Trial, TrialBuilder
 
 from common.arguments import file_argument
 from find import SHOP, Bench

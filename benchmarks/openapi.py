@@ -17,10 +17,10 @@ from pathlib import Path
 
 import httpx
 
-from faultlab_cli.openapi.generator import parse_headers
-from faultlab_cli.openapi.locustfile import name_variables, render_locustfile, save_locustfile
-from faultlab_cli.openapi.service import Service
-from faultlab_cli.openapi.trial import Trial
+from faultlab_search.openapi.generator import parse_headers
+from faultlab_search.openapi.locustfile import name_variables, render_locustfile, save_locustfile
+from faultlab_search.openapi.service import Service
+from faultlab_search.openapi.trial import Trial
 
 REPORT = """
 @events.quitting.add_listener

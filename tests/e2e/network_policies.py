@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli.discovery.workloads import selector_matches
 from faultlab_operator.faults.pods import get_addresses
+from faultlab_search.discovery.workloads import selector_matches
 
 from tests.e2e.kind_lab import KindLab, on_node
 from tests.e2e.lab import Lab

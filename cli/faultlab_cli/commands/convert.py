@@ -34,10 +34,10 @@ def compose(
 
     The Secrets that they refer to are not printed.
     """
-    from faultlab_cli.compose.isolation import build_egress_policy
-    from faultlab_cli.compose.project import ComposeOptions, read_project
-    from faultlab_cli.compose.translation import Translation
     from faultlab_cli.terminal.console import PipedConsole
+    from faultlab_search.compose.isolation import build_egress_policy
+    from faultlab_search.compose.project import ComposeOptions, read_project
+    from faultlab_search.compose.translation import Translation
 
     console = PipedConsole(stderr=True, highlight=False, soft_wrap=True)
     project = read_project(ComposeOptions(file, overrides or (), without or ()), console)

@@ -188,7 +188,7 @@ def run(
     target = RunTarget(world, namespace, seed, context, kubeconfig, lab_namespace)
     compose_options = None
     if compose:
-        from faultlab_cli.compose.project import ComposeOptions
+        from faultlab_search.compose.project import ComposeOptions
 
         compose_options = ComposeOptions(compose, overrides or (), without or (), allow_outside, setup or ())
     elif overrides or without or setup or allow_outside:

@@ -24,7 +24,7 @@ from faultlab_cli.validation.destination import Destination, choose_destination
 from faultlab_cli.validation.running import check_scenarios
 
 if TYPE_CHECKING:
-    from faultlab_cli.compose.project import ComposeOptions
+    from faultlab_search.compose.project import ComposeOptions
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -188,9 +188,9 @@ class RunCommand:
         scenarios = [variant.document for variant in variants]
         with ExitStack() as stack:
             if self.compose:
-                from faultlab_cli.compose.copy import Copy
-                from faultlab_cli.compose.front import find_loaded_port
                 from faultlab_cli.runs.secrets import with_copy_secret
+                from faultlab_search.compose.copy import Copy
+                from faultlab_search.compose.front import find_loaded_port
 
                 copy = Copy(self.compose, self.target, find_loaded_port(scenarios[0]), self.console)
                 copy.print_plan()
@@ -208,9 +208,9 @@ class RunCommand:
 
     def _supply_headers(self, scenario: Document, stack: ExitStack) -> None:
         """Gives the scenario's load a Secret with the headers' values, which `stack` deletes."""
-        from faultlab_cli.openapi.generator import supply_headers
         from faultlab_cli.runs.run import choose_namespace
         from faultlab_cli.runs.secrets import with_secrets
+        from faultlab_search.openapi.generator import supply_headers
 
         target = self.target
         world = contexts.to_cluster_world(target.world)

@@ -4,8 +4,8 @@ from typing import NamedTuple
 
 import pytest
 
-from faultlab_cli.discovery.workloads import selector_matches
 from faultlab_operator.children.common import build_child_labels
+from faultlab_search.discovery.workloads import selector_matches
 
 from tests.unit.charts.chart_lab import NAMESPACE, Object, one, render
 
