@@ -8,7 +8,7 @@ class CliError(Exception):
     """
 
     def __init__(self, message: str, code: int = 2) -> None:
-        from faultlab.masking import mask_text  # Deferred to keep start-up fast.
+        from faultlab.masking.masker import mask_text  # Deferred to keep start-up fast.
 
         super().__init__(mask_text(message, "prose"))
         self.code = code

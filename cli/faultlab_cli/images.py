@@ -9,7 +9,7 @@ from pydantic import ValidationError
 from rich.console import Console
 from rich.text import Text
 
-from faultlab.masking import Masker, can_be_secret, is_secret_name
+from faultlab.masking.masker import Masker, can_be_secret, is_secret_name
 from faultlab_cli.chapters import PUBLISHED_FINDINGS, find_chapter
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS

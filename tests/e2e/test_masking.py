@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab.masking import PLACEHOLDER
+from faultlab.masking.masker import PLACEHOLDER
 from faultlab_cli.cluster.operator_pod import OperatorPod
 
 from tests.e2e.lab import Lab

@@ -114,7 +114,7 @@ def try_locally(
     from faultlab.load.own_client.process import ClientCode, ClientProcess
     from faultlab.load.own_client.results import ClientContractError
     from faultlab.load.own_client.trial import ClientTrial
-    from faultlab.load.service.masking import SECRETS
+    from faultlab.masking.load import SECRETS
 
     SECRETS.learn_options((), {})  # The shell's variables may have a login.
     absolute_path = file.absolute()

@@ -185,7 +185,7 @@ def _print_object_details(
     document = response.json()
     document["metadata"].pop("managedFields", None)
     if document.get("kind") in ("Scenario", "LoadTest"):
-        from faultlab_operator.common.masking import mask_manifest
+        from faultlab.masking.manifests import mask_manifest
 
         document = mask_manifest(document)
     elif document.get("kind") == "Secret":  # As in kubectl. An annotation may repeat the values.

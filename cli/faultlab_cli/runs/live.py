@@ -16,7 +16,7 @@ from rich.text import Text
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import CutEdge, LiveView
-from faultlab.masking import mask_text
+from faultlab.masking.masker import mask_text
 from faultlab.text import format_count
 from faultlab_cli.terminal.escaping import escape_controls, escape_to_one_line
 from faultlab_operator.common.formatting import format_milliseconds, format_progress

@@ -17,6 +17,7 @@ from rich.text import Text
 
 from faultlab.contract.labels import SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.run import LiveView, VerdictDocument
+from faultlab.masking.manifests import ManifestSecrets
 from faultlab_cli.cluster.fields import add_field_hints
 from faultlab_cli.cluster.kube import STRICT, ApiError, Document, Kube, Unreachable, check_name
 from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
@@ -30,7 +31,6 @@ from faultlab_cli.runs.event_log import EventLog
 from faultlab_cli.runs.live import LiveScreen, print_title
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.terminal.browser import can_open_browser, open_lab_page
-from faultlab_operator.common.masking import ManifestSecrets
 
 POLL_S = 0.25
 STEADY_PHASES = ("WarmUp", "Fault")

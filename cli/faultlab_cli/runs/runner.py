@@ -10,6 +10,7 @@ from pathlib import Path
 
 from rich.console import Console
 
+from faultlab.masking.manifests import describe_placeholder_problem
 from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
@@ -17,7 +18,6 @@ from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, RunWorld, World
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import choose_namespace, run_scenario
-from faultlab_operator.common.masking import describe_placeholder_problem
 
 ScenarioRunner = Callable[[Document, Path | None, ci.CiReports], Outcome]
 """Runs a scenario into a folder. The caller prints its last screen. Raises CliError."""

@@ -15,6 +15,7 @@ from rich.console import Console
 
 from faultlab.contract.run import RunEvent
 from faultlab.history.progress import show_progress
+from faultlab.masking.manifests import ManifestSecrets
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.doctor.namespaces import find_obstacle
 from faultlab_cli.errors import CliError
@@ -29,7 +30,6 @@ from faultlab_cli.runs.run import choose_namespace
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.world import NotSimulatedError, SimulatedEnvironment, get_simulated_cluster
 from faultlab_operator.children.validation_messages import describe_validation_error
-from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.times import NS_PER_S, parse_time, parse_wall_ns
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder

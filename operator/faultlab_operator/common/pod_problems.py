@@ -8,11 +8,11 @@ from collections.abc import Mapping, Sequence, Set
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, Literal, NamedTuple
 
-from faultlab.printed_secrets import mask_printed
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.printed import mask_printed
 from faultlab_kube.objects import get_phase, get_status
 from faultlab_operator.common.containers import get_container_status, list_container_statuses, list_containers
 from faultlab_operator.common.controllers import Pod, find_superseded_pods
-from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.readiness import get_condition, is_pod_ready
 from faultlab_operator.common.times import parse_time
 

@@ -8,8 +8,8 @@ import asyncio
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
-from faultlab.masking import Masker
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.masker import Masker
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
 from faultlab_operator.scenario.resource import Scenario
 

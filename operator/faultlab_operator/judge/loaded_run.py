@@ -16,7 +16,7 @@ from faultlab.history.table import (
     StoredHistory,
 )
 from faultlab.history.totals import Totals, compute_totals
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab.masking.manifests import ManifestSecrets
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.activity import Activity, count_activity
 from faultlab_operator.judge.leadership import find_leadership_periods

@@ -2,7 +2,7 @@
 
 from datetime import datetime
 
-from faultlab.masking import mask_text
+from faultlab.masking.masker import mask_text
 from faultlab_operator.common.times import format_time
 from faultlab_operator.resources.base import Condition, find_condition
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, Final, Protocol
 
-from faultlab.masking import mask_text
+from faultlab.masking.masker import mask_text
 from faultlab_operator.errors import KubeError, LeadershipLost
 
 log = logging.getLogger(__name__)

@@ -10,8 +10,8 @@ from typing import Any, Final
 import yaml
 
 from faultlab.contract.run import SIMULATION, VerdictDocument
-from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import describe_placeholder_problem
+from faultlab.masking.manifests import describe_placeholder_problem
+from faultlab.masking.masker import PLACEHOLDER
 from faultlab_operator.resources.base import API_VERSION
 
 MAX_MANIFEST_LENGTH: Final = 200_000

@@ -11,8 +11,8 @@ from pydantic import ValidationError
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.contract.summary import Summary
+from faultlab.masking.manifests import mask_manifest, omit_data_files
 from faultlab_operator.common.formatting import format_quantity
-from faultlab_operator.common.masking import mask_manifest, omit_data_files
 from faultlab_operator.common.presentation import Harm, classify_harm, get_check_state
 from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.scenario.resource import Scenario

@@ -19,8 +19,8 @@ from faultlab.contract.pod_traffic import FaultTraffic, Link
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDocument
 from faultlab.contract.run_files import CONTAINERS_FILE, LEAD_FILE, LOGS_FILE, RESPONSES_FILE
 from faultlab.contract.wording import add_missing_weight
-from faultlab.masking import Masker
-from faultlab_operator.common.masking import ManifestSecrets, omit_data_files
+from faultlab.masking.manifests import ManifestSecrets, omit_data_files
+from faultlab.masking.masker import Masker
 from faultlab_operator.common.pod_problems import Crash, UnreadyContainer
 from faultlab_operator.runs.aftermath import Aftermath
 from faultlab_operator.runs.decoding import decode_stored

@@ -16,7 +16,7 @@ import msgspec
 
 from faultlab.contract.member import MemberEvent, Weight
 from faultlab.contract.run import RunEvent
-from faultlab.masking import Masker
+from faultlab.masking.masker import Masker
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.errors import StorageError
 from faultlab_operator.runs.record import EVENTS_FILE, read_run_events, replace_file

@@ -11,7 +11,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from faultlab_operator.common.masking import describe_placeholder_problem
+from faultlab.masking.manifests import describe_placeholder_problem
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.errors import Blocked, NotFound, Refused
 from faultlab_operator.faults.errors import Refusal

@@ -9,11 +9,11 @@ import msgspec
 from faultlab.contract.audits import TIMEOUT_VARIABLE
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import FOLLOW_MEMBERS
-from faultlab.contract.locustfile.masking import ENDPOINTS, SYSTEM_SECRETS
 from faultlab.contract.responses import NO_RESPONSE_BODIES
 from faultlab.contract.timeouts import DEFAULT_TIMEOUT_MS, TIMEOUTS
+from faultlab.masking.locustfile import ENDPOINTS, SYSTEM_SECRETS
+from faultlab.masking.manifests import ManifestSecrets
 from faultlab_operator.children.common import build_owner_reference
-from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.loads.locustfile import MAX_VALUE_LENGTH, MAX_VARIABLES

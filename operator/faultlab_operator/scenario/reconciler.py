@@ -12,10 +12,10 @@ from dataclasses import replace
 from pydantic import ValidationError
 
 from faultlab.contract.run import VerdictDocument
-from faultlab.masking import Masker
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.masker import Masker
 from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.common.formatting import abridge
-from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, OperatorError, StorageError

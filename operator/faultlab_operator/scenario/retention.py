@@ -16,7 +16,7 @@ from typing import Any, Final
 import msgspec
 
 from faultlab.contract.run import Headline, RunSummary, VerdictDocument
-from faultlab.masking import Masker
+from faultlab.masking.masker import Masker
 from faultlab_kube.objects import get_phase, get_status
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key, Settings

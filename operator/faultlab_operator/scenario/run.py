@@ -16,7 +16,8 @@ from faultlab import __version__
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.pod_traffic import FaultTraffic, Link
 from faultlab.contract.run import FaultRecord, VerdictDocument
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.runs import RunMasker
 from faultlab_operator.common.pod_problems import (
     READY_TIMEOUT,
     UnreadyContainer,
@@ -39,7 +40,6 @@ from faultlab_operator.judge.unrecovered import describe_members, select_require
 from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import check_timeout_s
-from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
 from faultlab_operator.runs.record import (
     HISTORY_FILE,

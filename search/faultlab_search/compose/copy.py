@@ -10,7 +10,8 @@ from rich.console import Console
 
 from faultlab.contract.labels import CHAOS, DIAGNOSTICS
 from faultlab.contract.replacement import CONSENT_LABEL
-from faultlab.masking import Masker
+from faultlab.masking.manifests import mask_manifest
+from faultlab.masking.masker import Masker
 from faultlab.text import join_names
 from faultlab_cli import lab
 from faultlab_cli.cluster import contexts
@@ -18,7 +19,6 @@ from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.runner import RunTarget
-from faultlab_operator.common.masking import mask_manifest
 from faultlab_search.compose import advice, images, isolation
 from faultlab_search.compose.failures import StartError
 from faultlab_search.compose.folders import Builds, find_builds

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
-from faultlab.contract.locustfile.credentials import contains_credential
+from faultlab.masking.credentials import contains_credential
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.withheld import find_reason_by_name
 from faultlab_search.compose.names import rename_hosts

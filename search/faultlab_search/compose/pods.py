@@ -5,7 +5,7 @@ import re
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from faultlab.masking import Masker
+from faultlab.masking.masker import Masker
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.remote import build_api_server
 from faultlab_cli.terminal.escaping import escape_controls

@@ -12,7 +12,7 @@ from typing import Final
 
 from rich.console import Console
 
-from faultlab.masking import mask_text
+from faultlab.masking.masker import mask_text
 from faultlab_cli.errors import CliError
 from faultlab_cli.images import open_resolver, show_progress_bar
 from faultlab_cli.manifest_files import Document

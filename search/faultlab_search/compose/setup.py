@@ -6,7 +6,7 @@ import time
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
-from faultlab.masking import PLACEHOLDER
+from faultlab.masking.masker import PLACEHOLDER
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
 from faultlab_search.compose.names import to_label, to_unique_label

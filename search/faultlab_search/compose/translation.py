@@ -7,13 +7,13 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from faultlab.masking import Masker, SecretFinder
+from faultlab.masking.manifests import mask_manifest
+from faultlab.masking.masker import Masker, SecretFinder
 from faultlab.text import join_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.lab_manifests import IMAGE
 from faultlab_cli.manifest_files import Document
 from faultlab_cli.terminal.documents import to_yaml
-from faultlab_operator.common.masking import mask_manifest
 from faultlab_search.compose.init_containers import TOOL_PREFIX, TOOLS_MOUNT, add_init_container, add_tools
 from faultlab_search.compose.names import keeps_old_name, map_hosts, rename_hosts, to_label
 from faultlab_search.compose.project import Project, count_replicas

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
-from faultlab.masking import SecretFinder
+from faultlab.masking.masker import SecretFinder
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import Document
 from faultlab_search.compose.files import CONTENT, DATABASE_FILE, ProjectFiles, is_data_folder

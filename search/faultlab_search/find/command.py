@@ -14,6 +14,7 @@ from rich.text import Text
 
 from faultlab.contract.audits import DUPLICATES_AUDIT
 from faultlab.contract.labels import CHAOS
+from faultlab.masking.manifests import describe_placeholder_problem
 from faultlab.text import join_names
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster import contexts
@@ -28,7 +29,6 @@ from faultlab_cli.runs.runner import RunTarget
 from faultlab_cli.terminal.documents import Output as Format
 from faultlab_cli.terminal.documents import print_document
 from faultlab_cli.validation.destination import choose_destination
-from faultlab_operator.common.masking import describe_placeholder_problem
 from faultlab_operator.resources.duration import Duration
 from faultlab_search.discovery.proposals import check_workload_names
 from faultlab_search.find.continuation import (

@@ -8,7 +8,7 @@ from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.pod_traffic import UNKNOWN_CALLER
 from faultlab.contract.run import CheckRecord, Verdict, VerdictDocument
-from faultlab.masking import PLACEHOLDER
+from faultlab.masking.masker import PLACEHOLDER
 from faultlab.text import format_count
 from faultlab_cli.runs.causes import describe_lead, describe_load_exception
 from faultlab_operator.common.times import NS_PER_S

@@ -13,10 +13,10 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from faultlab.masking.manifests import describe_placeholder_problem, mask_manifest
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.runs import junit
 from faultlab_cli.runs.artifacts import REPORT_FILE
-from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
 from faultlab_operator.runs.record import replace_file
 from faultlab_search.discovery.output import dump_scenarios
 from faultlab_search.find.observations import Observation

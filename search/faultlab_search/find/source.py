@@ -8,7 +8,8 @@ from typing import Final
 
 import yaml
 
-from faultlab.masking import mask_text
+from faultlab.masking.manifests import mask_manifest
+from faultlab.masking.masker import mask_text
 from faultlab_cli.alternatives.variants import RunRequest, apply_request
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
@@ -19,7 +20,6 @@ from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.locations import locate
 from faultlab_cli.validation.mistakes import raise_for_mistakes
 from faultlab_kube.errors import InputError
-from faultlab_operator.common.masking import mask_manifest
 from faultlab_operator.judge.check_registry import ANOMALIES, find_check_for_anomaly
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.overrides import apply_overrides, get_list_entries

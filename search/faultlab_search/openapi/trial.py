@@ -15,7 +15,7 @@ import httpx
 
 from faultlab.load.api_audit import BY_ID, Create, State, count_listings, list_replaced, read_values
 from faultlab.load.api_calls import USER_NAME, Call, Client, Id, Login, build_path
-from faultlab.masking import Masker
+from faultlab.masking.masker import Masker
 from faultlab.text import format_count, join_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.escaping import escape_to_one_line

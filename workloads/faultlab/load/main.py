@@ -20,8 +20,8 @@ from faultlab.load.login import read_login
 from faultlab.load.own_client import preparation as own_client
 from faultlab.load.service import settings
 from faultlab.load.service.errors import LocustfileError
-from faultlab.load.service.masking import SECRETS, find_placeholder_problem, mask_output
 from faultlab.load.service.own_file import config_file, locate_working_copy, prepare
+from faultlab.masking.load import SECRETS, find_placeholder_problem, mask_output
 
 EPILOG = "Locust's page is on the port; beside it /faultlab/status, /faultlab/finish, /faultlab/history."
 

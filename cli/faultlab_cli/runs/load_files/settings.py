@@ -14,7 +14,7 @@ from faultlab.contract.locustfile.settings import (
     BadSettings,
     read_settings,
 )
-from faultlab.masking import PLACEHOLDER
+from faultlab.masking.masker import PLACEHOLDER
 from faultlab_cli.errors import CliError
 
 TASK_SELECTION_VARIABLES: Final = ("LOCUST_TAGS", "LOCUST_EXCLUDE_TAGS", "LOCUST_USER_CLASSES")

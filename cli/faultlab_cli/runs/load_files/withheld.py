@@ -9,13 +9,13 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Final
 
-from faultlab.contract.locustfile.credentials import (
+from faultlab.contract.locustfile.left_behind import Reason
+from faultlab.masking.credentials import (
     contains_credential,
     contains_login,
     has_credential_name,
     has_suspicious_name,
 )
-from faultlab.contract.locustfile.left_behind import Reason
 
 _GIT_TIMEOUT_S: Final = 60
 _CACHES: Final = frozenset({".git", "__pycache__", "node_modules", "site-packages"})

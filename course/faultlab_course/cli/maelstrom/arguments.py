@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from faultlab.checker.errors import CheckerError
 from faultlab.checker.isolation import get_level
-from faultlab.masking import mask_text
+from faultlab.masking.masker import mask_text
 from faultlab_course.maelstrom.challenges import CHALLENGES
 from faultlab_course.maelstrom.errors import OptionError
 from faultlab_course.maelstrom.options import (

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from faultlab.masking import Masker
+from faultlab.masking.masker import Masker
 from faultlab.text import join_names
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, HttpRule
 from faultlab_kube.objects import format_labels

@@ -7,13 +7,13 @@ from typing import Final
 
 from faultlab.contract.load import LoadStatus
 from faultlab.history.events import HistoryError
+from faultlab.masking.runs import RunMasker
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid
 from faultlab_operator.errors import MemberUnreachable, StorageError
 from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.members import LoadsHub
 from faultlab_operator.members.loads import make_hub_name
-from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.scenario.collection.history_merge import (
     align_histories,
     merge_histories,

@@ -10,13 +10,13 @@ import re
 from pathlib import Path
 from typing import Final
 
-from faultlab.contract.locust_pages import mask_page, mask_table
 from faultlab.contract.own_client import LOG_FILE
 from faultlab.contract.spreadsheets import neutralize_formulas
-from faultlab.printed_secrets import mask_printed
+from faultlab.masking.locust_pages import mask_page, mask_table
+from faultlab.masking.printed import mask_printed
+from faultlab.masking.runs import RunMasker
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.members.loads import LoadsHub
-from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.runs.record import LOCUST_FILES, replace_file
 
 log = logging.getLogger(__name__)

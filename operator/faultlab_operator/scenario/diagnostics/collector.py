@@ -14,17 +14,17 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab.contract.responses import ResponseSample
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.runs import RunMasker
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.common.controllers import find_workload
-from faultlab_operator.common.masking import ManifestSecrets
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError, Refused
 from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.diagnostics import ContainerLog, WithheldReason
-from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.scenario.diagnostics.log_masking import build_mask, mask_lines
 from faultlab_operator.scenario.diagnostics.log_reader import LogReader, ReaderContext
 from faultlab_operator.scenario.diagnostics.pod_secrets import PodSecrets

@@ -6,12 +6,12 @@ from functools import cache
 from typing import Final
 
 from faultlab.contract.spreadsheets import CONTROL_CHARACTERS
-from faultlab.masking import PLACEHOLDER
-from faultlab.printed_secrets import mask_printed
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.masker import PLACEHOLDER
+from faultlab.masking.printed import mask_printed
+from faultlab.masking.runs import RunMasker
 from faultlab_operator.core.cache import Object
 from faultlab_operator.runs.diagnostics import LogLine
-from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.scenario.diagnostics.log_buffer import MAX_LINE_BYTES, RawLog, parse_timestamp
 
 MAX_LINE_CHARS: Final = 4000

@@ -9,10 +9,10 @@ import msgspec
 from msgspec.structs import replace
 
 from faultlab.contract.responses import MAX_SAMPLE_LENGTH, MAX_SAMPLES, ResponseSample
+from faultlab.masking.runs import RunMasker
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.diagnostics import ErrorResponse, ErrorResponses, WithheldReason, write_responses
-from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)

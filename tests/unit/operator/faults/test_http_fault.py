@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from faultlab.masking.manifests import mask_manifest
 from faultlab_chaos.contract.http import HttpEffects, HttpMatch, Probe
 from faultlab_chaos.contract.wire import WantedInjections
-from faultlab_operator.common.masking import mask_manifest
 from faultlab_operator.core import Key
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.http import FAULT

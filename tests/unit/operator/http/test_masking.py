@@ -8,7 +8,7 @@ import msgspec
 
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.web_ui import Fault, Gone, Run
-from faultlab.masking import PLACEHOLDER
+from faultlab.masking.masker import PLACEHOLDER
 from faultlab_operator.http.server import build_pages
 
 from tests.support.markers import markers_in

@@ -11,11 +11,11 @@ import yaml
 from faultlab.contract.load import LoadConfig, LoadStatus, LoadWindow
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import find_leader
+from faultlab.masking.manifests import describe_placeholder_problem, mask_manifest
 from faultlab_cli.errors import CliError
 from faultlab_cli.own_client.new import render_starter_files
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.api import Scenario
-from faultlab_operator.common.masking import describe_placeholder_problem, mask_manifest
 from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.systems.existing.own_client import ClientReader, infer_leader

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 import yaml
 
-from faultlab_operator.common.masking import describe_placeholder_problem
+from faultlab.masking.manifests import describe_placeholder_problem
 from faultlab_operator.report import reproduce
 from faultlab_operator.report.page import render_report
 

@@ -9,9 +9,9 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.runs import RunMasker
 from faultlab_operator.members.loads import LoadsHub
-from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.scenario.collection import locust_files
 from faultlab_operator.scenario.collection.locust_files import make_standalone, save_locust_files
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import ManifestSecrets, mask_manifest
+from faultlab.masking.manifests import ManifestSecrets, mask_manifest
+from faultlab.masking.masker import PLACEHOLDER
 
 COMMANDS = [
     "curl -H 'X-Api-Key: §' http://shop/",

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from faultlab.load.browser import Form
-from faultlab.masking import Masker
+from faultlab.masking.masker import Masker
 from faultlab_search.openapi import pages
 from faultlab_search.openapi.locustfile import render_pages
 from faultlab_search.openapi.options import LoadOptions

@@ -9,9 +9,9 @@ from base64 import b64encode
 import httpx
 import pytest
 
-from faultlab.contract.locustfile.masking import mask_source
 from faultlab.load.api_calls import Id
-from faultlab.masking import Masker
+from faultlab.masking.locustfile import mask_source
+from faultlab.masking.masker import Masker
 from faultlab_search.openapi.locustfile import render_locustfile, save_locustfile
 from faultlab_search.openapi.safety import Reason
 from faultlab_search.openapi.service import Service

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab.contract.own_client import LOG_FILE, MAX_LOG_BYTES
-from faultlab.load.service.masking import SECRETS
+from faultlab.masking.load import SECRETS
 
 _LOG_FULL_NOTICE: Final = b"The log is full, and later lines are dropped.\n"
 

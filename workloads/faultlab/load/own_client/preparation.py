@@ -11,7 +11,7 @@ from faultlab.contract.locustfile.left_behind import read_left_behind
 from faultlab.contract.own_client import CLIENT_WORKLOADS, SPEAKS
 from faultlab.load.service import own_file
 from faultlab.load.service.errors import LocustfileError
-from faultlab.load.service.masking import SECRETS, find_placeholder_problem, mask_output
+from faultlab.masking.load import SECRETS, find_placeholder_problem, mask_output
 
 PACKAGES: list[str] = []
 """The folders with the client's requirements. Workers inherit them."""

@@ -24,7 +24,7 @@ from faultlab.load.drivers import addresses
 from faultlab.load.drivers.contract import ClientError, Indefinite, NotSent, Reply
 from faultlab.load.drivers.wires import wrap_socket
 from faultlab.load.own_client.results import ClientContractError
-from faultlab.load.service.masking import SECRETS
+from faultlab.masking.load import SECRETS
 
 log = logging.getLogger("faultlab.client")
 

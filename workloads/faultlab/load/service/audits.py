@@ -19,8 +19,8 @@ from faultlab.load.service.assertions import find_failed_assertion, has_assertio
 from faultlab.load.service.errors import MAX_MESSAGE_LENGTH, UserCode, format_error_message, locate
 from faultlab.load.service.exceptions import CONTROL_FLOW_EXCEPTIONS
 from faultlab.load.service.listener_trace import ListenerTrace, format_location
-from faultlab.load.service.masking import SECRETS
 from faultlab.load.service.user_log import UserLog
+from faultlab.masking.load import SECRETS
 
 log = logging.getLogger("faultlab.load")
 

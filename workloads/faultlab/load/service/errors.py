@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.contract.users import describe_exception
-from faultlab.load.service.masking import SECRETS
+from faultlab.masking.load import SECRETS
 
 MAX_MESSAGE_LENGTH: Final = 400
 """The most characters of an exception's own message."""

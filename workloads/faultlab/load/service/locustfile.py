@@ -41,11 +41,11 @@ from faultlab.load.service import (
 from faultlab.load.service.connection_probe import ConnectionProbe
 from faultlab.load.service.ending import ALL_DRAINED, LoadEnding
 from faultlab.load.service.errors import LocustfileError, UserCode
-from faultlab.load.service.masking import SECRETS, mask_pages
 from faultlab.load.service.settings import build_host
 from faultlab.load.service.user_classes import UserClassTracker
 from faultlab.load.service.user_log import UserLog, merge_reports
 from faultlab.load.service.worker import ServiceWorker
+from faultlab.masking.load import SECRETS, mask_pages
 
 CONFIG = msgspec.json.decode(Path(os.environ["FAULTLAB_LOAD_CONFIG"]).read_bytes(), type=LoadConfig)
 START_NS = int(os.environ["FAULTLAB_LOAD_START_NS"])

@@ -28,7 +28,7 @@ from faultlab.load.service.blocking import (
     StallDetector,
 )
 from faultlab.load.service.errors import UserCode
-from faultlab.load.service.masking import SECRETS
+from faultlab.masking.load import SECRETS
 
 SCHEDSTAT: Final = Path("/proc/thread-self/schedstat")
 """The file whose second number is the time that the thread has waited for a core."""

@@ -13,7 +13,7 @@ from faultlab.load.service.error_kinds import (
     iter_causes,
 )
 from faultlab.load.service.keep_alive import is_race
-from faultlab.load.service.masking import SECRETS
+from faultlab.masking.load import SECRETS
 
 MAX_DETAIL_LENGTH: Final = 200
 """The most characters of an error's details."""

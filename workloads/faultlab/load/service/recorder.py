@@ -19,7 +19,7 @@ from faultlab.contract.timeouts import Timeouts
 from faultlab.history.events import Event, EventType
 from faultlab.load.recorder import Completion, HistoryRecorder
 from faultlab.load.service.long_requests import LongRequests
-from faultlab.load.service.masking import SECRETS
+from faultlab.masking.load import SECRETS
 
 REORDER_WINDOW_NS: Final = 500_000_000
 """How long events wait for earlier ones."""

@@ -11,8 +11,8 @@ from collections.abc import Iterable
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 from faultlab.contract.responses import MAX_SAMPLE_LENGTH, MAX_SAMPLES, ResponseSample
-from faultlab.load.service.masking import SECRETS
 from faultlab.load.service.recorder import MAX_KEY_LENGTH
+from faultlab.masking.load import SECRETS
 
 MAX_ENDPOINTS_PER_ERROR: Final = 8
 MAX_ERRORS_PER_ENDPOINT: Final = 8

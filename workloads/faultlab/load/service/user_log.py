@@ -17,8 +17,8 @@ from faultlab.contract.users import (
     UsersReport,
 )
 from faultlab.load.service.errors import UserCode, format_error_message, locate
-from faultlab.load.service.masking import SECRETS
 from faultlab.load.service.recorder import MAX_KEY_LENGTH
+from faultlab.masking.load import SECRETS
 
 MAX_KINDS: Final = 200
 """Further kinds of exceptions are not listed, but still count as failed requests.

@@ -11,7 +11,7 @@ from rich.console import Console
 
 from faultlab.contract.responses import ResponseSample
 from faultlab.contract.run import CheckRecord, ExceptionRecord, VerdictDocument
-from faultlab.masking import Masker
+from faultlab.masking.masker import Masker
 from faultlab_cli.runs import job_summary, junit
 from faultlab_cli.runs.causes import describe_lead, describe_load_exception
 from faultlab_cli.runs.last_screen import MAX_LINES, print_last_screen

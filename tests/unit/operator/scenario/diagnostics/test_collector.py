@@ -14,14 +14,14 @@ from aiohttp.test_utils import TestServer
 
 from faultlab.contract.labels import DIAGNOSTICS, SCENARIO
 from faultlab.contract.responses import ResponseSample
-from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.masker import PLACEHOLDER
+from faultlab.masking.runs import RunMasker
 from faultlab_operator.core import Key
 from faultlab_operator.kube.sending import MAX_CONNECTIONS
 from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.diagnostics import WithheldLogs, read_containers, read_logs, read_responses
-from faultlab_operator.runs.masking import RunMasker
 from faultlab_operator.scenario.diagnostics import collector, log_reader
 from faultlab_operator.scenario.manifests import build_load_manifest
 from faultlab_operator.scenario.resource import Scenario

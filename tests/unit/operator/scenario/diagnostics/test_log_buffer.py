@@ -4,7 +4,7 @@ from itertools import pairwise
 
 import pytest
 
-from faultlab.masking import PLACEHOLDER, Masker
+from faultlab.masking.masker import PLACEHOLDER, Masker
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.scenario.diagnostics.log_buffer import MAX_LINE_BYTES, LogBuffer
 from faultlab_operator.scenario.diagnostics.log_masking import MAX_LINE_CHARS, mask_lines

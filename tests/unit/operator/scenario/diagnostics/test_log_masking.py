@@ -2,8 +2,8 @@
 
 import pytest
 
-from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.masker import PLACEHOLDER
 from faultlab_operator.scenario.diagnostics.log_masking import build_mask
 
 

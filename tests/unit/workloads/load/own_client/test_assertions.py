@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from faultlab.load.own_client import process, worker
-from faultlab.load.service.masking import SECRETS
+from faultlab.masking.load import SECRETS
 
 from tests.e2e.recount.audits import without_quotations
 from tests.e2e.recount.files import Run

@@ -16,8 +16,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
 from faultlab.contract.load import Locustfile
-from faultlab.contract.locust_pages import mask_json, mask_page, mask_table
-from faultlab.contract.locustfile.masking import (
+from faultlab.contract.locustfile.settings import BadSettings, read_settings
+from faultlab.contract.locustfile.variables import list_secret_variables
+from faultlab.masking.locust_pages import mask_json, mask_page, mask_table
+from faultlab.masking.locustfile import (
     ENDPOINTS,
     SYSTEM_SECRETS,
     describe_placeholders,
@@ -25,11 +27,9 @@ from faultlab.contract.locustfile.masking import (
     find_variable_for,
     mask_file,
 )
-from faultlab.contract.locustfile.settings import BadSettings, read_settings
-from faultlab.contract.locustfile.variables import list_secret_variables
-from faultlab.load.service.numbering import SharedNumbering
-from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, split_secret
-from faultlab.printed_secrets import mask_printed
+from faultlab.masking.masker import PLACEHOLDER, Masker, SecretFinder, split_secret
+from faultlab.masking.numbering import SharedNumbering
+from faultlab.masking.printed import mask_printed
 
 if TYPE_CHECKING:  # Importing Locust patches the process, which must wait until the load starts.
     from flask import Flask, Response

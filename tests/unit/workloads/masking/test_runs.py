@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from faultlab.contract.users import USER_STOPPED
-from faultlab.masking import PLACEHOLDER
-from faultlab_operator.common.masking import ManifestSecrets
-from faultlab_operator.runs.masking import RunMasker
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.masker import PLACEHOLDER
+from faultlab.masking.runs import RunMasker
 
 from tests.support.markers import markers_in
 

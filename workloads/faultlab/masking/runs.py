@@ -16,9 +16,9 @@ import msgspec
 from faultlab.contract.load import ABORTS
 from faultlab.contract.users import USER_STOPPED
 from faultlab.history.operations import CAS_MISMATCH
-from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, replace_spans, split_secret
-from faultlab.printed_secrets import mask_printed
-from faultlab_operator.common.masking import ManifestSecrets
+from faultlab.masking.manifests import ManifestSecrets
+from faultlab.masking.masker import PLACEHOLDER, Masker, SecretFinder, replace_spans, split_secret
+from faultlab.masking.printed import mask_printed
 from faultlab_operator.errors import StorageError
 
 MIN_CUT_LENGTH: Final = 200

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import accumulate
 from typing import Final
 
-from faultlab.masking import Masker, Span, is_secret_metadata_name
+from faultlab.masking.masker import Masker, Span, is_secret_metadata_name
 
 MAX_SOURCE_LENGTH: Final = 262_144
 """The limit in characters.

@@ -13,15 +13,15 @@ import pytest
 
 from faultlab.contract.load import Locustfile
 from faultlab.contract.locustfile.files import Files, pack
-from faultlab.contract.locustfile.masking import (
+from faultlab.masking.load import LoadSecrets
+from faultlab.masking.locustfile import (
     ENDPOINTS,
     SYSTEM_SECRETS,
     find_secret_options,
     mask_file,
     mask_source,
 )
-from faultlab.load.service.masking import LoadSecrets
-from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, is_secret_name, mask_text
+from faultlab.masking.masker import PLACEHOLDER, Masker, SecretFinder, is_secret_name, mask_text
 
 from tests.support import ROOT
 from tests.support.markers import markers_in
@@ -357,7 +357,7 @@ def test_names_that_differ_stay_distinct_in_all_workers(
 
 
 def test_only_so_many_secrets_are_numbered(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("faultlab.load.service.numbering.MAX_NUMBERED", 2)
+    monkeypatch.setattr("faultlab.masking.numbering.MAX_NUMBERED", 2)
     secrets = LoadSecrets()
     names = [secrets.mask_name(f"/?token={token}").partition("~")[2] for token in "abcdb"]
     assert names == ["", "2", "others", "others", "2"]

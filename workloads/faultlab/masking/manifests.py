@@ -12,9 +12,10 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
-from faultlab.command_passwords import find_in_arguments
 from faultlab.contract.locustfile.files import BadFiles, Files, pack
-from faultlab.contract.locustfile.masking import (
+from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
+from faultlab.masking.command_passwords import find_in_arguments
+from faultlab.masking.locustfile import (
     LOCUST_SETTINGS,
     describe_placeholders,
     find_secret_options,
@@ -22,8 +23,7 @@ from faultlab.contract.locustfile.masking import (
     mask_file,
     mask_source,
 )
-from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
-from faultlab.masking import PLACEHOLDER, Masker, PlaceholderNumbering, SecretFinder, can_be_secret
+from faultlab.masking.masker import PLACEHOLDER, Masker, PlaceholderNumbering, SecretFinder, can_be_secret
 
 _PROSE_FIELDS: Final = frozenset({"title", "description", "unpreventable", "preventedBy", "endpoint"})
 _HARMLESS_FIELDS: Final = _PROSE_FIELDS | {"invocation", "alternatives", "annotations"}

@@ -19,7 +19,7 @@ from itertools import islice
 from typing import Final, Literal, Self
 from urllib.parse import quote, quote_plus, unquote
 
-from faultlab.command_passwords import find_in_script
+from faultlab.masking.command_passwords import find_in_script
 
 PLACEHOLDER: Final = "__MASKED__"
 """Needs no quoting or escaping in a URL, YAML, JSON, CSV, HTML or a shell."""

@@ -11,8 +11,8 @@ from itertools import accumulate
 from typing import Final
 from urllib.parse import unquote
 
-from faultlab.command_passwords import find_in_arguments
-from faultlab.masking import Masker, Span, can_be_secret, replace_spans
+from faultlab.masking.command_passwords import find_in_arguments
+from faultlab.masking.masker import Masker, Span, can_be_secret, replace_spans
 
 _NAME: Final = r"(?P<name>[\w.-]{1,128}+)"
 _STRING: Final = r"""b?(?P<quote>\\{0,7}["'])(?P<value>.{0,4096}?)(?<!\\)(?P=quote)"""

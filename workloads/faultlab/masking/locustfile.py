@@ -8,11 +8,11 @@ from contextlib import suppress
 from pathlib import PurePosixPath
 from typing import Final
 
-from faultlab.contract.locustfile.credentials import contains_credential, has_credential_name
-from faultlab.contract.locustfile.secret_literals import find_secret_literals
 from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
 from faultlab.contract.locustfile.variables import INDEX_VARIABLE
-from faultlab.masking import PLACEHOLDER, Masker, Syntax
+from faultlab.masking.credentials import contains_credential, has_credential_name
+from faultlab.masking.masker import PLACEHOLDER, Masker, Syntax
+from faultlab.masking.secret_literals import find_secret_literals
 
 SYSTEM_SECRETS: Final = "FAULTLAB_SYSTEM_SECRETS"
 """A variable in `locustfile.env`: the secrets of the scenario's systems as a JSON list. The load masks them

@@ -8,7 +8,7 @@ import tempfile
 from typing import BinaryIO, Final
 
 from faultlab.linux_calls import memfd_create
-from faultlab.masking import PLACEHOLDER, PlaceholderNumbering
+from faultlab.masking.masker import PLACEHOLDER, PlaceholderNumbering
 
 MAX_NUMBERED: Final = 10_000
 """Further secrets share one placeholder. The judge tells far fewer endpoints apart."""
