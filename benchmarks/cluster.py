@@ -36,14 +36,13 @@ from rich.console import Console
 
 from faultlab.percentiles import percentile
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli import lab
-from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, World
 from faultlab_cli.runs.run import run_scenario
 from faultlab_cli.runs.scenario_file import load_scenario
+from faultlab_cli.world import contexts, lab
 
 from common.arguments import file_argument
 

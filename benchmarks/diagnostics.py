@@ -24,8 +24,8 @@ import psutil
 import yaml
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli import lab
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
+from faultlab_cli.world import lab
 from faultlab_operator.runs.record import HISTORY_FILE, read_verdict
 
 from common.arguments import file_argument

@@ -26,11 +26,11 @@ import psutil
 from cluster import API_VERSION, MB, Document, Usage, at_rest, await_it, figures, opened, settled, timestamp
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.doctor.faults import fetch_audit
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
+from faultlab_cli.world import lab
 
 from common.arguments import file_argument
 

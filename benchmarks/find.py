@@ -33,9 +33,9 @@ import msgspec
 import yaml
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli.cluster.contexts import connect_existing
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.cluster.kube import Kube
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.world.contexts import connect_existing
 from faultlab_operator.judge.check_registry import find_check_for_anomaly
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import read_verdict

@@ -19,7 +19,7 @@ import yaml
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.alternatives.variants import RunRequest
-from faultlab_cli.cluster.contexts import connect_existing
+from faultlab_cli.world.contexts import connect_existing
 from faultlab_search.find.location import discover_subject
 from faultlab_search.find.observations import Observation, Traffic
 from faultlab_search.find.planner import list_experiments

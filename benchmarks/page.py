@@ -23,8 +23,8 @@ from typing import Any, Final
 import aiohttp
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube, connect
+from faultlab_cli.world import lab
 
 from common.arguments import file_argument
 from common.chromium import load_driver

@@ -22,9 +22,9 @@ import psutil
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_chaos.contract.wire import AGENT_PORT
-from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube, connect
-from faultlab_cli.lab_manifests import SYSTEM_NAMESPACE
+from faultlab_cli.world import lab
+from faultlab_cli.world.lab_manifests import SYSTEM_NAMESPACE
 
 from common.arguments import file_argument
 

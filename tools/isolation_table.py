@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_course.lesson import Live
 from faultlab_course.real_runs.scenarios import build_lesson_manifest, is_run_of
 from faultlab_operator.runs.errors import RecordError

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
 from faultlab_course import catalogue, play, recordings
 from faultlab_course.cli.learn.live import run_live
 from faultlab_course.errors import CourseError

@@ -4,7 +4,7 @@ import argparse
 from pathlib import Path
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_file
+from faultlab_cli.files.outputs import check_file
 
 
 def file_argument(text: str) -> Path:

@@ -14,7 +14,7 @@ from typing import Annotated
 import typer
 
 from faultlab import __version__
-from faultlab_cli import lazy_commands
+from faultlab_cli.commands import lazy as lazy_commands
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED, OutputClosed
 from faultlab_cli.terminal.escaping import escape_controls
@@ -158,7 +158,7 @@ def main() -> None:
 
 def _advise_on_examples() -> None:
     """Says how to get an example, if the failed command names one that is not in the current folder."""
-    from faultlab_cli.examples import find_uncopied
+    from faultlab_cli.bundled.examples import find_uncopied
 
     if path := find_uncopied(sys.argv[1:]):
         typer.echo(f"{path} is one of the lab's examples. `faultlab examples` copies them here.", err=True)

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 from faultlab_cli.cluster.kube import STRICT, Document, Kube, Resource
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import IDENTITY_FIELDS, check_fields, read_manifests
+from faultlab_cli.files.manifest_files import IDENTITY_FIELDS, check_fields, read_manifests
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_kube import parsing, wire
 from faultlab_kube.objects import get_status

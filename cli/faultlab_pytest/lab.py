@@ -14,13 +14,13 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli import lab
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.cluster.kube import connect
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
-from faultlab_cli.manifest_files import read_documents
+from faultlab_cli.files.manifest_files import read_documents
 from faultlab_cli.runs.artifacts import read_verdict
 from faultlab_cli.runs.scenario_file import load_series
+from faultlab_cli.world import lab
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import parse_value
 from faultlab_pytest.cluster import Cluster, locate

@@ -8,7 +8,7 @@ from faultlab.contract.web_ui import TOKEN_HEADER
 from faultlab.history import Event, read_events
 from faultlab_cli.cluster.kube import build_pod_proxy_path
 from faultlab_cli.cluster.operator_pod import CLI_HEADERS, SELECTOR, OperatorPod
-from faultlab_cli.lab_manifests import SYSTEM_NAMESPACE
+from faultlab_cli.world.lab_manifests import SYSTEM_NAMESPACE
 
 from tests.e2e.lab import Lab
 from tests.support.polling import wait_until

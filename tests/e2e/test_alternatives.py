@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from faultlab_cli.alternatives.variants import RunRequest, build_alternatives
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_operator.judge.check_registry import find_check_for_anomaly
 
 from tests.e2e.lab import Lab

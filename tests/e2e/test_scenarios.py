@@ -13,7 +13,7 @@ import pytest
 
 from faultlab.history.operations import pair_events
 from faultlab.history.reading import read_events
-from faultlab_cli.images import list_scenario_images
+from faultlab_cli.world.images import list_scenario_images
 from faultlab_operator.systems.locks.resource import LockComparisonSpec
 
 from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab

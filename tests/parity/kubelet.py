@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 import httpx
 
 from faultlab_cli.cluster.transport import create_http_client
-from faultlab_cli.lab_manifests import IMAGE
+from faultlab_cli.world.lab_manifests import IMAGE
 from faultlab_kube.kubeconfig import KubeconfigFiles
 
 Object = dict[str, Any]

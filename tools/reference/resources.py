@@ -5,7 +5,7 @@ from collections.abc import Callable, Hashable, Iterator
 from functools import cache
 from typing import Any, Final
 
-from faultlab_cli.library import FAULTS as FAULT_LIBRARY
+from faultlab_cli.bundled.library import FAULTS as FAULT_LIBRARY
 from faultlab_cli.reference.checks import explain_checks, read_library
 from faultlab_cli.reference.fields import (
     PRESERVE_UNKNOWN_FIELDS,

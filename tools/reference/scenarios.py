@@ -4,8 +4,8 @@ import shlex
 from collections.abc import Iterable
 from typing import Any
 
-from faultlab_cli.chapters import CHAPTERS, OTHER, find_chapter
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.chapters import CHAPTERS, OTHER, find_chapter
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.reference.checks import read_library
 from faultlab_cli.reference.fields import load_kinds
 from reference.markdown import blocks, code, prose, slug, text

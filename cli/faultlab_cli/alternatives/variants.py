@@ -11,9 +11,9 @@ from typing import Final
 from rich.console import Console
 
 from faultlab_cli.alternatives.expectations import rewrite_expectations
+from faultlab_cli.bundled.library import SCENARIOS, SUFFIXES
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS, SUFFIXES
-from faultlab_cli.manifest_files import Manifest, read_file
+from faultlab_cli.files.manifest_files import Manifest, read_file
 from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_series
 from faultlab_operator.overrides import Document, get_list_entries

@@ -7,7 +7,7 @@ import difflib
 import re
 from typing import Any, Final
 
-from faultlab_cli.validation.suggestions import MAX_LISTED, find_closest
+from faultlab_cli.reference.suggestions import MAX_LISTED, find_closest
 
 _NOISE: Final = re.compile(
     r", <nil>: Invalid value: null: some validation rules were not checked[^\]]*(?=\])"

@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from faultlab_cli.commands.lazy import TYPER_SETTINGS
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, AllowOutside, Overrides, Without
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_cli.terminal.escaping import escape_controls

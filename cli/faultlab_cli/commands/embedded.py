@@ -18,7 +18,7 @@ OutputOfWorld = Annotated[
 
 def up(output: OutputOfWorld = Output.table) -> None:
     """Start the embedded world (an API server and a node on this machine) and leave it running."""
-    from faultlab_cli.lab import start
+    from faultlab_cli.world.lab import start
 
     info = start(persist=True)
     from faultlab_cli.cluster.page import get_embedded_page_url
@@ -39,15 +39,15 @@ def down(
     ] = False,
 ) -> None:
     """Stop the embedded world and everything in it."""
-    from faultlab_cli.lab import stop
+    from faultlab_cli.world.lab import stop
 
     typer.echo("The embedded world is down." if stop(purge=purge) else "The embedded world was not running.")
 
 
 def status(output: OutputOfWorld = Output.table) -> None:
     """Show whether the embedded world is running, and its addresses. Exits with 1 if it is not running."""
-    from faultlab_cli.cluster.contexts import warn_of_full_disk
-    from faultlab_cli.lab import find_running
+    from faultlab_cli.world.contexts import warn_of_full_disk
+    from faultlab_cli.world.lab import find_running
 
     info = find_running()
     if info is not None:

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli.examples import FOLDER_NAME, copy_missing, list_files
+from faultlab_cli.bundled.examples import FOLDER_NAME, copy_missing, list_files
 
 
 def examples(

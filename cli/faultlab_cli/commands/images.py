@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from faultlab_cli.lazy_commands import TYPER_SETTINGS
+from faultlab_cli.commands.lazy import TYPER_SETTINGS
 from faultlab_cli.options import make_output_option
 from faultlab_cli.terminal.documents import Output, print_document
 
@@ -63,9 +63,9 @@ def add(
     """Register a folder of Python code under an image's name, and install its requirements."""
     import shlex
 
-    from faultlab_cli import images
     from faultlab_cli.errors import CliError
     from faultlab_cli.terminal.console import PipedConsole
+    from faultlab_cli.world import images
 
     if name.partition(":")[0] == "faultlab/faultlab":
         raise CliError(f"{name} is the lab's own image: choose another name")
@@ -99,7 +99,7 @@ def add(
 @app.command()
 def remove(name: Annotated[str, typer.Argument(metavar="IMAGE", help="A name given to `add`.")]) -> None:
     """Undo `add`. The folder and running pods are not touched; `prune` frees the packages."""
-    from faultlab_cli.images import open_resolver
+    from faultlab_cli.world.images import open_resolver
 
     with open_resolver() as resolver:
         typer.echo(f"{name} no longer stands for {resolver.folders.remove(name).path}")
@@ -108,7 +108,7 @@ def remove(name: Annotated[str, typer.Argument(metavar="IMAGE", help="A name giv
 @app.command("list")
 def list_images(output: OutputOfList = Output.table) -> None:
     """List the known images, and the versions that are installed or cached."""
-    from faultlab_cli.images import open_resolver
+    from faultlab_cli.world.images import open_resolver
     from faultlab_embedded.images.cache import measure_size_bytes
     from faultlab_embedded.images.installed import find_in_wheel
     from faultlab_embedded.images.versions import format_version
@@ -160,8 +160,8 @@ def pull(
     ] = False,
 ) -> None:
     """Fetch images from conda-forge or Maven Central. Build missing versions of etcd and NATS with Go."""
-    from faultlab_cli import images
     from faultlab_cli.terminal.console import PipedConsole
+    from faultlab_cli.world import images
 
     console = PipedConsole(stderr=True, highlight=False)
     with images.open_resolver() as resolver:
@@ -194,7 +194,7 @@ def prune(
     ] = False,
 ) -> None:
     """Remove cached images that are not used by a running pod, a built-in scenario or an added folder."""
-    from faultlab_cli.images import MIB, list_library_images, open_resolver
+    from faultlab_cli.world.images import MIB, list_library_images, open_resolver
     from faultlab_embedded.images.cache import measure_size_bytes
     from faultlab_embedded.images.versions import format_version
 
@@ -246,7 +246,7 @@ def _find_built_folder(resolver: "Resolver", name: str) -> "BuiltImage | None":
 
 def _print_table(programs: list[dict[str, Any]]) -> None:
     """Prints a row for each build of each program, and "not pulled" for a program without builds."""
-    from faultlab_cli.images import MIB
+    from faultlab_cli.world.images import MIB
 
     rows = [("IMAGE", "VERSION", "SOURCE", "SIZE", "DIRECTORY")]
     for program in programs:

@@ -8,12 +8,18 @@ from typing import Annotated, Any
 import typer
 from typer.core import TyperGroup
 
-from faultlab_cli import completion
-from faultlab_cli.chapters import CHAPTERS, OTHER, find_chapter
-from faultlab_cli.concepts import Concept, get_concepts_page_path, normalize_term, read_concepts, split_words
+from faultlab_cli.bundled.chapters import CHAPTERS, OTHER, find_chapter
+from faultlab_cli.bundled.concepts import (
+    Concept,
+    get_concepts_page_path,
+    normalize_term,
+    read_concepts,
+    split_words,
+)
+from faultlab_cli.bundled.library import FAULTS, SCENARIOS, ManifestLibrary
+from faultlab_cli.commands import completion
+from faultlab_cli.commands.lazy import TYPER_SETTINGS
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import TYPER_SETTINGS
-from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_cli.options import make_output_option
 from faultlab_cli.terminal import documents
 from faultlab_cli.terminal.documents import Output

@@ -50,10 +50,10 @@ def doctor(
 
         raise typer.Exit(run_doctor(PipedConsole(markup=True), as_json, output))
 
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.doctor.faults import fetch_audit, print_audit
     from faultlab_cli.doctor.nodes import fetch_support, print_support
+    from faultlab_cli.world.contexts import connect_existing
 
     if as_json:
         output = Output.json

@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli import completion
+from faultlab_cli.commands import completion
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption, make_output_option
 from faultlab_cli.terminal.documents import Output, print_document
@@ -38,7 +38,7 @@ def get(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Show objects."""
-    from faultlab_cli.cluster.contexts import connect_existing
+    from faultlab_cli.world.contexts import connect_existing
 
     kube = connect_existing(world, kubeconfig, context)
     from faultlab_cli.resources import objects
@@ -63,11 +63,11 @@ def apply(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Create or change objects from manifests."""
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.resources import objects
     from faultlab_cli.terminal.plain import PlainPrinter
     from faultlab_cli.validation.applying import read_and_check
     from faultlab_cli.validation.destination import choose_destination
+    from faultlab_cli.world.contexts import connect_existing
 
     destination = choose_destination(world, kubeconfig, context, namespace)
     documents = read_and_check(filename, destination, warn=PlainPrinter(stderr=True).print)
@@ -101,7 +101,7 @@ def delete(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Delete objects, by name or by their manifests."""
-    from faultlab_cli.cluster.contexts import connect_existing
+    from faultlab_cli.world.contexts import connect_existing
 
     if bool(kind) == bool(filename):
         raise CliError("specify what to delete: KIND NAME, KIND/NAME, or -f FILE")
@@ -142,7 +142,7 @@ def describe(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Show objects with their conditions and events."""
-    from faultlab_cli.cluster.contexts import connect_existing
+    from faultlab_cli.world.contexts import connect_existing
 
     kube = connect_existing(world, kubeconfig, context)
     from faultlab_cli.resources import objects
@@ -170,8 +170,8 @@ def logs(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Print a pod's log."""
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.resources import objects
+    from faultlab_cli.world.contexts import connect_existing
 
     kube = connect_existing(world, kubeconfig, context)
     objects.print_logs(

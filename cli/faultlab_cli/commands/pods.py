@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli import completion
+from faultlab_cli.commands import completion
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption
 from faultlab_cli.terminal.escaping import escape_controls
@@ -28,11 +28,11 @@ def connect(
 
     For a system with another protocol, such as PostgreSQL, it says which client to use.
     """
-    from faultlab_cli.cluster.contexts import connect_existing
+    from faultlab_cli.world.contexts import connect_existing
 
     kube = connect_existing(world, kubeconfig, context)
     from faultlab_cli.cluster.remote import Forwarder, build_api_server
-    from faultlab_cli.prompt import StoreConnection, run_prompt
+    from faultlab_cli.connect.prompt import StoreConnection, run_prompt
     from faultlab_cli.terminal.console import PipedConsole
 
     with Forwarder(build_api_server(kube)) as forwarder:
@@ -55,8 +55,8 @@ def execute(
     """Run a program in a pod, in this terminal: faultlab exec demo-0 -- sh."""
     import asyncio
 
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.remote import build_api_server
+    from faultlab_cli.world.contexts import connect_existing
     from faultlab_kube.remote.client import PodName, RemoteError
     from faultlab_kube.remote.console import interact
 
@@ -81,8 +81,8 @@ def port_forward(
     import contextlib
     import threading
 
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.remote import Forwarder, build_api_server
+    from faultlab_cli.world.contexts import connect_existing
     from faultlab_kube.remote.client import PodName
 
     local, _, remote = port.rpartition(":")

@@ -9,7 +9,7 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli import completion
+from faultlab_cli.commands import completion
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import (
     DEFAULT_LAB_NAMESPACE,
@@ -178,10 +178,10 @@ def run(
 ) -> None:
     """Run a scenario, show it live, and exit with its verdict: 0 Pass, 1 Fail, 2 Inconclusive."""
     from faultlab_cli.alternatives.variants import build_request
+    from faultlab_cli.running.command import RunCommand
+    from faultlab_cli.running.runner import RunTarget
     from faultlab_cli.runs.ci import CiReports
-    from faultlab_cli.runs.command import RunCommand
     from faultlab_cli.runs.outcome import NextStep
-    from faultlab_cli.runs.runner import RunTarget
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=output is not Output.table)
@@ -286,11 +286,11 @@ def report(
     """Fetch and open the report of a finished run, even after its Scenario was deleted."""
     from rich.text import Text
 
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.runs import reports
     from faultlab_cli.runs.ci import CiReports
     from faultlab_cli.terminal.console import PipedConsole
+    from faultlab_cli.world.contexts import connect_existing
 
     ci_reports = CiReports(junit, summary, output)
     if name is None and (junit or summary or compare_with):

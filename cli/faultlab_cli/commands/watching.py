@@ -47,9 +47,9 @@ def top(
 
     q or Ctrl-C ends it. If standard output is not a terminal, it prints one snapshot, as with --once.
     """
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.terminal.console import PipedConsole
+    from faultlab_cli.world.contexts import connect_existing
 
     console = PipedConsole()
     operator = OperatorPod(connect_existing(world, kubeconfig, context), lab_namespace)
@@ -101,11 +101,11 @@ def events(
         raise CliError("--run prints a finished run: leave --follow out")
     if follow and output is EventsOutput.shiviz:
         raise CliError("ShiViz opens a finished file: leave --follow out")
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.terminal.console import PipedConsole
     from faultlab_cli.watching import events as event_log
     from faultlab_cli.watching.shiviz import format_shiviz_log
+    from faultlab_cli.world.contexts import connect_existing
 
     def connect_to_operator() -> OperatorPod:
         pod = OperatorPod(connect_existing(world, kubeconfig, context), lab_namespace)

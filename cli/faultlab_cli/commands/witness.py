@@ -84,10 +84,10 @@ def witness(
 
     Exits 0 for confirmed, 1 for mismatch and 2 for inconclusive.
     """
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.witness import run
     from faultlab_cli.witness.claims import LinkClaim
     from faultlab_cli.witness.cluster import WitnessCluster
+    from faultlab_cli.world.contexts import connect_existing
 
     claim = LinkClaim.from_options(delay, loss, duplicate, corrupt, rate, partition=partition)
     request = run.WitnessRequest.from_arguments(what, claim, port, lookup or [], step, since)

@@ -18,7 +18,7 @@ from faultlab_cli.convert.experiments import (
 from faultlab_cli.convert.schedules import Rounds, choose_rounds
 from faultlab_cli.convert.timelines import Timeline
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document, check_fields
+from faultlab_cli.files.manifest_files import Document, check_fields
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.witness import manifests
 from faultlab_cli.witness.workflows import Workflow

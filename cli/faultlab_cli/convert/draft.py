@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Final
 
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.claims import parse_seconds
 
 _UNITS_MS: Final = {"h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1}

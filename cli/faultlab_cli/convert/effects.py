@@ -8,7 +8,7 @@ from faultlab_cli.convert.external import convert_external_targets
 from faultlab_cli.convert.http import convert_http_fault
 from faultlab_cli.convert.targets import convert_far_side
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.claims import parse_share, parse_size_bytes
 from faultlab_cli.witness.manifests import Spec
 

@@ -10,7 +10,7 @@ from faultlab_cli.convert.draft import Draft, NoEquivalent
 from faultlab_cli.convert.effects import EFFECTS, Effects
 from faultlab_cli.convert.schedules import Schedule
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document, check_fields
+from faultlab_cli.files.manifest_files import Document, check_fields
 from faultlab_cli.witness import manifests
 from faultlab_cli.witness.claims import parse_seconds
 from faultlab_cli.witness.sources import RENDER_ADVICE

@@ -7,7 +7,7 @@ from typing import Final
 
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_cli.convert.draft import Draft, NoEquivalent
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.manifests import Spec, split_host_and_port
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.network.external import normalize_network

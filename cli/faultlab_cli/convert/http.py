@@ -7,7 +7,7 @@ import msgspec
 
 from faultlab_chaos.contract.http import RESERVED_HEADERS
 from faultlab_cli.convert.draft import Draft, NoEquivalent
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.claims import parse_seconds
 from faultlab_cli.witness.http_spec import HttpSpec, Patch, Replace
 

@@ -3,7 +3,7 @@
 from typing import Final
 
 from faultlab_cli.convert.draft import Draft, NoEquivalent
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.manifests import Experiment, Selection, Selector
 
 _SUPPORTED: Final = ("namespaces", "labelSelectors", "expressionSelectors", "pods")

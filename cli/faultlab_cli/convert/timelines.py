@@ -21,7 +21,7 @@ from faultlab_cli.convert.experiments import (
 )
 from faultlab_cli.convert.schedules import Rounds, choose_rounds
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.workflows import Template, Workflow
 
 MAX_FAULTS: Final = 16

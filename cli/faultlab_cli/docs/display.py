@@ -40,7 +40,7 @@ def open_site(anchor: Anchor) -> None:
 
     Desktops drop the fragment from a file URL, so the browser gets a file that redirects to it.
     """
-    from faultlab_cli.lab import make_home
+    from faultlab_cli.world.lab import make_home
 
     target = build_url(anchor)
     if anchor.mark:

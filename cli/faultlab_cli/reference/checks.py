@@ -6,7 +6,7 @@ from itertools import chain
 from typing import Any, Final
 
 from faultlab.checker.isolation.levels import Order, Rule
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.reference.fields import SCENARIO, parse_documents, to_flow_yaml
 from faultlab_operator.faults import FAULT_CHECKS
 from faultlab_operator.judge.check_registry import SYSTEM_MEASURES

@@ -12,7 +12,7 @@ import httpx
 
 from faultlab_cli.cluster.kube import Document, Kube, Resource
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import read_manifests
+from faultlab_cli.files.manifest_files import read_manifests
 from faultlab_cli.resources import tables
 from faultlab_cli.resources.arguments import resolve_named_refs, resolve_refs
 from faultlab_cli.resources.tables import format_cell, print_columns

@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import VerdictDocument
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_file, check_replaceable
+from faultlab_cli.files.outputs import check_file, check_replaceable
 from faultlab_cli.terminal.documents import Output, print_document
 
 JOB_SUMMARY_VARIABLE = "GITHUB_STEP_SUMMARY"

@@ -13,7 +13,7 @@ from rich.text import Text
 
 from faultlab.text import format_count
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_replaceable
+from faultlab_cli.files.outputs import check_replaceable
 from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE, read_verdict
 from faultlab_cli.runs.summary import HARM_STYLES, render_badge
 from faultlab_cli.terminal.browser import can_open_browser

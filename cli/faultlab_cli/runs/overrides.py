@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import SCENARIO_FIELDS, Document, check_fields
+from faultlab_cli.files.manifest_files import SCENARIO_FIELDS, Document, check_fields
 from faultlab_kube.errors import InputError
 from faultlab_operator import overrides
 

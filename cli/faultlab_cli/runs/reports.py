@@ -18,7 +18,7 @@ from faultlab.contract.run import Headline, RunList, RunSummary
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_folder
+from faultlab_cli.files.outputs import check_folder
 from faultlab_cli.resources.tables import print_columns
 from faultlab_cli.runs import artifacts, ci, comparison
 from faultlab_cli.runs.artifacts import EXIT_CODES, HISTORY_FILE, REPORT_FILE, VERDICT_FILE

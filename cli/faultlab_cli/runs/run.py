@@ -24,7 +24,7 @@ from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
 from faultlab_cli.cluster.page import format_page_url, get_page_url
 from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_folder
+from faultlab_cli.files.outputs import check_folder
 from faultlab_cli.runs import artifacts, ci
 from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.event_log import EventLog

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from faultlab_cli.cluster.kube import Document, check_name
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import SCENARIO_FIELDS, Manifest, check_fields, read_file
+from faultlab_cli.files.manifest_files import SCENARIO_FIELDS, Manifest, check_fields, read_file
 
 _SERVER_FIELDS: Final = frozenset({
     "creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "generation", "managedFields",

@@ -7,7 +7,7 @@ from typing import Final
 from pydantic import ValidationError
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_operator.loads.locustfile import SecretSource
 
 COPY_SECRET: Final = "compose-masked-values"

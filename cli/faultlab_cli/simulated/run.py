@@ -19,8 +19,8 @@ from faultlab.masking.manifests import ManifestSecrets
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.doctor.namespaces import find_obstacle
 from faultlab_cli.errors import CliError
+from faultlab_cli.files.outputs import check_folder
 from faultlab_cli.namespaces import DEFAULT_NAMESPACE
-from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.artifacts import choose_default_folder, read_verdict
 from faultlab_cli.runs.event_log import EventLog

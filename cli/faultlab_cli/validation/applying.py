@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document, Manifest, list_files, read_file
+from faultlab_cli.files.manifest_files import Document, Manifest, list_files, read_file
 from faultlab_cli.validation.client_mix import find_mix_warnings
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.locations import find_line, locate

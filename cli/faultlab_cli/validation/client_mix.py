@@ -3,7 +3,7 @@
 from typing import Any, Final
 
 from faultlab.contract.own_client import CLIENT_WORKLOADS
-from faultlab_cli.manifest_files import Manifest
+from faultlab_cli.files.manifest_files import Manifest
 from faultlab_cli.validation.locations import find_line
 from faultlab_cli.validation.mistakes import Diagnostic, format_path
 

@@ -5,14 +5,14 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from pathlib import Path
 
-from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import ApiError, Kube, Unreachable
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.options import World
 from faultlab_cli.validation.manifest import find_mistakes
 from faultlab_cli.validation.mistakes import Mistake
 from faultlab_cli.validation.schemas import API_VERSION, Schemas, fetch_schemas, load_bundled_schemas
+from faultlab_cli.world import contexts
 from faultlab_embedded.schema.builtin import UNSERVED_KINDS
 
 
@@ -129,6 +129,6 @@ def choose_destination(
     connect = partial(contexts.connect_existing, world, kubeconfig, context)
     if contexts.choose_world(world, kubeconfig, context) is World.kubernetes:
         return Destination(connect, is_embedded=False, starts_empty=False, namespace=namespace)
-    from faultlab_cli import lab  # Deferred: other destinations do not need the embedded world's code.
+    from faultlab_cli.world import lab
 
     return Destination(connect, starts_empty=not lab.has_state(), namespace=namespace)

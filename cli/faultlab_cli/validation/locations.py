@@ -5,7 +5,7 @@ from typing import Any
 
 import yaml
 
-from faultlab_cli.manifest_files import MERGE_TAG, Manifest, find_child_node
+from faultlab_cli.files.manifest_files import MERGE_TAG, Manifest, find_child_node
 from faultlab_cli.validation.mistakes import Diagnostic, FieldPath, Mistake, format_path, starts_with
 
 

@@ -5,13 +5,13 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.reference.fields import SCENARIO, Schema
+from faultlab_cli.reference.suggestions import MAX_LISTED, find_closest, suggest_choice
 from faultlab_cli.validation.mistakes import Cause, FieldPath, Mistake, starts_with
 from faultlab_cli.validation.rules import find_broken_rules
 from faultlab_cli.validation.schemas import API_VERSION, GROUP, Schemas
 from faultlab_cli.validation.structure import Node, StructureCheck, advise_on_indentation, quote
-from faultlab_cli.validation.suggestions import MAX_LISTED, find_closest, suggest_choice
 from faultlab_embedded.schema.builtin import get_object_meta_schema
 from faultlab_embedded.schema.structural import set_defaults
 from faultlab_embedded.store import names

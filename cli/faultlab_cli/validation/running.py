@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from faultlab_cli.alternatives.variants import RunRequest, Variant, apply_request
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
-from faultlab_cli.manifest_files import Document, Manifest
+from faultlab_cli.files.manifest_files import Document, Manifest
 from faultlab_cli.reference.fields import SCENARIO
 from faultlab_cli.runs.scenario_file import select_scenarios
 from faultlab_cli.validation.client_mix import find_mix_warnings

@@ -16,8 +16,8 @@ from faultlab_cli.reference.fields import (
     get_type_name,
     to_flow_yaml,
 )
+from faultlab_cli.reference.suggestions import MAX_LISTED, find_closest, guess_duration, suggest_choice
 from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, FieldPath, Mistake, format_path
-from faultlab_cli.validation.suggestions import MAX_LISTED, find_closest, guess_duration, suggest_choice
 from faultlab_embedded.schema.decoding import GO_TYPE, find_type_error
 from faultlab_embedded.schema.validation import validate
 

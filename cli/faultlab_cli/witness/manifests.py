@@ -11,7 +11,7 @@ import msgspec
 
 from faultlab.text import join_names
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.claims import (
     LinkClaim,
     parse_bit_rate,

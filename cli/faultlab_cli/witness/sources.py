@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import (
+from faultlab_cli.files.manifest_files import (
     IDENTITY_FIELDS,
     Document,
     check_fields,

@@ -5,7 +5,7 @@ from typing import Final
 import msgspec
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.claims import parse_seconds
 from faultlab_cli.witness.manifests import ACTIONS, Experiment, parse
 

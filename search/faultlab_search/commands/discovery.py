@@ -73,9 +73,9 @@ def try_namespace(
     restart a workload needs --disposable or --allow-data-loss. `faultlab run FILE` then runs the scenarios
     one after the other.
     """
-    from faultlab_cli.cluster.contexts import choose_world, connect_existing
-    from faultlab_cli.manifest_files import refuse_compose
+    from faultlab_cli.files.manifest_files import refuse_compose
     from faultlab_cli.terminal.plain import PlainPrinter
+    from faultlab_cli.world.contexts import choose_world, connect_existing
     from faultlab_search.discovery.inventory import read_inventory
     from faultlab_search.discovery.output import describe_plan, write_plan
     from faultlab_search.discovery.proposals import build_plan

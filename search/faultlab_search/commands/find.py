@@ -160,8 +160,8 @@ def find(
     `faultlab docs find` lists the cases.
     """
     from faultlab_cli.alternatives.variants import build_request
-    from faultlab_cli.manifest_files import is_compose_file
-    from faultlab_cli.runs.runner import RunTarget
+    from faultlab_cli.files.manifest_files import is_compose_file
+    from faultlab_cli.running.runner import RunTarget
     from faultlab_cli.terminal.console import PipedConsole
     from faultlab_search.find.command import FindCommand
 

@@ -13,12 +13,11 @@ from faultlab.contract.replacement import CONSENT_LABEL
 from faultlab.masking.manifests import mask_manifest
 from faultlab.masking.masker import Masker
 from faultlab.text import join_names
-from faultlab_cli import lab
-from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.runner import RunTarget
+from faultlab_cli.running.runner import RunTarget
+from faultlab_cli.world import contexts, lab
 from faultlab_search.compose import advice, images, isolation
 from faultlab_search.compose.failures import StartError
 from faultlab_search.compose.folders import Builds, find_builds

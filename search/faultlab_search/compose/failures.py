@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_search.compose import symptoms
 from faultlab_search.compose.pods import Pods
 

@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from faultlab_cli.images import build_masker, open_resolver
+from faultlab_cli.world.images import build_masker, open_resolver
 from faultlab_embedded.images.errors import ImageError, NotPython, UnknownImage
 from faultlab_search.compose.images import add_image_volumes, get_build_arguments
 from faultlab_search.compose.obstacles import Obstacles, is_tool

@@ -7,7 +7,7 @@ import httpx
 
 from faultlab_cli.cluster.remote import Forwarder, build_api_server
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_kube.remote.client import PodName
 from faultlab_search.compose.names import to_label
 from faultlab_search.compose.obstacles import is_tool

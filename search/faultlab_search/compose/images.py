@@ -18,14 +18,14 @@ from rich.text import Text
 from faultlab.text import join_names
 from faultlab_cli.cluster.kube import Document, Kube
 from faultlab_cli.errors import CliError
-from faultlab_cli.images import (
+from faultlab_cli.world.images import (
     build_folder,
     build_masker,
     open_resolver,
     show_progress_bar,
     warn_of_substitution,
 )
-from faultlab_cli.lab import get_home
+from faultlab_cli.world.lab import get_home
 from faultlab_embedded.images.errors import ImageError
 from faultlab_search.compose.names import to_label, to_unique_label
 from faultlab_search.compose.project import Project

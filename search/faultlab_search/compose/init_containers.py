@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 
 TOOLS_MOUNT: Final = {"name": "faultlab-tools", "mountPath": "/faultlab-tools", "readOnly": True}
 TOOL_PREFIX: Final = "/faultlab-tools/ld.so --library-path /faultlab-tools /faultlab-tools/"

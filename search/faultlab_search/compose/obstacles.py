@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_search.compose.stores import identify_server
 from faultlab_search.discovery import vocabulary
 

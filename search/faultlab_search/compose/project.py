@@ -14,8 +14,8 @@ from rich.console import Console
 
 from faultlab.masking.masker import mask_text
 from faultlab_cli.errors import CliError
-from faultlab_cli.images import open_resolver, show_progress_bar
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
+from faultlab_cli.world.images import open_resolver, show_progress_bar
 from faultlab_search.compose.obstacles import Obstacles
 from faultlab_search.compose.sources import Sources
 

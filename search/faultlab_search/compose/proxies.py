@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from string import Template
 from typing import Final
 
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 
 DOCKER_DNS: Final = "127.0.0.11"
 PROXY: Final = re.compile("nginx|openresty|haproxy", re.I)

@@ -6,7 +6,7 @@ from datetime import datetime
 from functools import partial
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_folder
+from faultlab_cli.files.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder
 from faultlab_cli.runs.ci import CiReports
 from faultlab_cli.terminal.documents import Output, print_document

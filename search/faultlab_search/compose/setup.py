@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from faultlab.masking.masker import PLACEHOLDER
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_search.compose.names import to_label, to_unique_label
 from faultlab_search.compose.pods import Outcome, Pods, get_container_status
 from faultlab_search.compose.translation import SERVICE_LABEL

@@ -4,7 +4,7 @@ import re
 from pathlib import PurePosixPath
 from typing import Final
 
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_search.discovery.storage import find_configured_folder
 from faultlab_search.discovery.stores import Server, find_server
 

@@ -11,9 +11,9 @@ from faultlab.masking.manifests import mask_manifest
 from faultlab.masking.masker import Masker, SecretFinder
 from faultlab.text import join_names
 from faultlab_cli.errors import CliError
-from faultlab_cli.lab_manifests import IMAGE
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.terminal.documents import to_yaml
+from faultlab_cli.world.lab_manifests import IMAGE
 from faultlab_search.compose.init_containers import TOOL_PREFIX, TOOLS_MOUNT, add_init_container, add_tools
 from faultlab_search.compose.names import keeps_old_name, map_hosts, rename_hosts, to_label
 from faultlab_search.compose.project import Project, count_replicas

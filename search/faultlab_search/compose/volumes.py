@@ -9,7 +9,7 @@ from typing import Final
 
 from faultlab.masking.masker import SecretFinder
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document
+from faultlab_cli.files.manifest_files import Document
 from faultlab_search.compose.files import CONTENT, DATABASE_FILE, ProjectFiles, is_data_folder
 from faultlab_search.compose.init_containers import (
     TOOL_PREFIX,

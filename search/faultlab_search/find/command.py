@@ -17,18 +17,18 @@ from faultlab.contract.labels import CHAOS
 from faultlab.masking.manifests import describe_placeholder_problem
 from faultlab.text import join_names
 from faultlab_cli.alternatives.variants import RunRequest
-from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.images import prefetch
 from faultlab_cli.options import World
+from faultlab_cli.running.runner import RunTarget
 from faultlab_cli.runs.ci import CiReports
 from faultlab_cli.runs.run import choose_namespace
-from faultlab_cli.runs.runner import RunTarget
 from faultlab_cli.terminal.documents import Output as Format
 from faultlab_cli.terminal.documents import print_document
 from faultlab_cli.validation.destination import choose_destination
+from faultlab_cli.world import contexts
+from faultlab_cli.world.images import prefetch
 from faultlab_operator.resources.duration import Duration
 from faultlab_search.discovery.proposals import check_workload_names
 from faultlab_search.find.continuation import (

@@ -12,7 +12,7 @@ import msgspec
 
 from faultlab.text import join_names
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_folder
+from faultlab_cli.files.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder
 from faultlab_search.find.fingerprints import TEMPLATES
 from faultlab_search.find.results import RESULTS_FILE, Results

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 
 from faultlab.masking.manifests import mask_manifest
-from faultlab_cli.cluster.contexts import EMBEDDED_ORIGIN
 from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
-from faultlab_cli.images import build_masker, list_scenario_images, open_resolver
+from faultlab_cli.world.contexts import EMBEDDED_ORIGIN
+from faultlab_cli.world.images import build_masker, list_scenario_images, open_resolver
 from faultlab_embedded.images.errors import ImageError
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults.pod.workloads import RESTARTED_AT

@@ -6,9 +6,9 @@ from pathlib import Path
 from faultlab.contract.labels import CHAOS
 from faultlab.text import join_names
 from faultlab_cli.alternatives.variants import RunRequest
+from faultlab_cli.bundled.library import SCENARIOS, SUFFIXES
 from faultlab_cli.cluster.kube import Document, Kube
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS, SUFFIXES
 from faultlab_cli.validation.destination import Destination
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND

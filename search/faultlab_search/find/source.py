@@ -11,10 +11,10 @@ import yaml
 from faultlab.masking.manifests import mask_manifest
 from faultlab.masking.masker import mask_text
 from faultlab_cli.alternatives.variants import RunRequest, apply_request
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
-from faultlab_cli.manifest_files import Manifest
+from faultlab_cli.files.manifest_files import Manifest
 from faultlab_cli.runs.scenario_file import select_scenarios
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.locations import locate

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from faultlab_cli.lab_manifests import OPERATOR
+from faultlab_cli.world.lab_manifests import OPERATOR
 
 from tests.e2e.lab import NAMESPACE, SYSTEM_NAMESPACE
 from tests.e2e.model.children import (

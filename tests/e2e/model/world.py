@@ -12,7 +12,7 @@ from typing import Any
 
 from faultlab_cli.cluster.kube import build_pod_proxy_path
 from faultlab_cli.errors import CliError
-from faultlab_cli.lab_manifests import ARTIFACTS, OPERATOR, OPERATOR_PORT, RUNTIME_ROOT
+from faultlab_cli.world.lab_manifests import ARTIFACTS, OPERATOR, OPERATOR_PORT, RUNTIME_ROOT
 from faultlab_embedded import world
 
 from tests.e2e.embedded_lab import EmbeddedLab

@@ -5,7 +5,7 @@ from typing import Any
 
 import yaml
 
-from faultlab_cli.lab_manifests import IMAGE
+from faultlab_cli.world.lab_manifests import IMAGE
 from faultlab_operator.overrides import apply_overrides
 
 from tests.support import ROOT

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli import lab_manifests
+from faultlab_cli.world import lab_manifests
 
 from tests.unit.charts.chart_lab import Object, one, render
 

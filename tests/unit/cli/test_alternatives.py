@@ -15,8 +15,8 @@ from typer.testing import CliRunner, Result
 
 from faultlab.contract.run import VerdictDocument
 from faultlab_cli.alternatives.variants import RunRequest, apply_request, build_alternatives
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.simulated.admission import Admission
@@ -266,10 +266,10 @@ def world(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
         return Outcome(verdict, Path("results"))
 
     kube = SimpleNamespace(namespace="faultlab", options="")
-    monkeypatch.setattr("faultlab_cli.cluster.contexts.use_cluster", lambda *_: contextlib.nullcontext(kube))
-    monkeypatch.setattr("faultlab_cli.images.prefetch", lambda *_: None)
-    monkeypatch.setattr("faultlab_cli.lab.start", lambda persist: setattr(seen, "persists", persist))
-    monkeypatch.setattr("faultlab_cli.runs.runner.run_scenario", run)
+    monkeypatch.setattr("faultlab_cli.world.contexts.use_cluster", lambda *_: contextlib.nullcontext(kube))
+    monkeypatch.setattr("faultlab_cli.world.images.prefetch", lambda *_: None)
+    monkeypatch.setattr("faultlab_cli.world.lab.start", lambda persist: setattr(seen, "persists", persist))
+    monkeypatch.setattr("faultlab_cli.running.runner.run_scenario", run)
     return seen
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from faultlab_cli import completion
-from faultlab_cli.library import FAULTS, SCENARIOS
+from faultlab_cli.bundled.library import FAULTS, SCENARIOS
+from faultlab_cli.commands import completion
 from faultlab_kube.crds import load_crds
 
 HEAVY = {"faultlab_operator", "httpx", "pydantic", "rich", "yaml"}

@@ -8,7 +8,7 @@ import yaml
 from typer.testing import CliRunner
 
 from faultlab import __version__
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.main import COMMANDS, app
 
 NO_DATA = {

@@ -14,7 +14,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 from yarl import URL
 
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_course.cli.learn.web_server import build_manual_application
 from faultlab_operator.manual import pages
 from faultlab_operator.manual.diagrams import render_diagram

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import read_manifests
+from faultlab_cli.files.manifest_files import read_manifests
 from faultlab_cli.runs.scenario_file import load_scenario
 
 

@@ -10,9 +10,9 @@ from faultlab.sim.case import CASE_FILE
 from faultlab.systems.raft.simulation import MARKS, SimulationOutcome
 from faultlab.systems.raft.simulation.case import draw_case
 from faultlab.systems.raft.simulation.rule_table import load_counterexamples
-from faultlab_cli import campaigns
+from faultlab_cli.commands.sim import app
 from faultlab_cli.errors import CliError
-from faultlab_cli.sim import app
+from faultlab_cli.simulated import campaigns
 
 
 def call(*arguments: object) -> Result:

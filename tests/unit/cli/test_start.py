@@ -62,7 +62,7 @@ def test_object_commands_import_only_http_and_yaml() -> None:
 
 @pytest.mark.slow
 def test_run_can_start_the_world_before_it_imports_the_models() -> None:
-    program = "import sys, faultlab_cli.runs.command, faultlab_cli.lab; print(*sys.modules)"
+    program = "import sys, faultlab_cli.running.command, faultlab_cli.world.lab; print(*sys.modules)"
     imported = subprocess.check_output([sys.executable, "-c", program], text=True).split()
     assert not {"pydantic", "faultlab_operator.systems"} & set(imported)
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.main import app
 from faultlab_course import catalogue, play
 from faultlab_course.cli.learn import lesson_flow, runs

@@ -8,7 +8,7 @@ import pytest
 from faultlab.contract.locustfile import variables
 from faultlab.load.service import packages
 from faultlab.load.service.errors import LocustfileError
-from faultlab_cli.lab_manifests import INSTALLER
+from faultlab_cli.world.lab_manifests import INSTALLER
 from faultlab_embedded.images import requirements
 from faultlab_embedded.images.cache import Cache
 from faultlab_embedded.images.errors import ImageError

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 
 from tests.support import ROOT
 from tests.support.yaml_files import read_all_yaml

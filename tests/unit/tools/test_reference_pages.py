@@ -11,9 +11,9 @@ import pytest
 import typer
 import yaml
 
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.docs.topics import Anchor, find_description
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 from faultlab_cli.reference.checks import REQUEST_GROUP, explain_checks
 from faultlab_cli.reference.fields import SCENARIO, load_kinds, to_flow_yaml

@@ -195,7 +195,7 @@ def _check_scenario(file: str, scenario: str) -> None:
 
     The lesson's own validation cannot check this, because it also runs in a browser, without the library.
     """
-    from faultlab_cli.library import SCENARIOS
+    from faultlab_cli.bundled.library import SCENARIOS
 
     try:
         SCENARIOS.read_text(scenario)

@@ -8,14 +8,14 @@ from pathlib import Path
 
 from rich.console import Console
 
-from faultlab_cli.cluster import contexts
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.images import prefetch
-from faultlab_cli.library import SCENARIOS
 from faultlab_cli.runs.run import RunningScenario
 from faultlab_cli.terminal.console import PipedConsole
+from faultlab_cli.world import contexts
+from faultlab_cli.world.images import prefetch
 from faultlab_course.lesson import Lesson
 from faultlab_course.real_runs.scenarios import adapt_to_lesson, build_lesson_manifest
 from faultlab_course.real_runs.stored import read_lesson_run

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Literal, get_args
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.lab import get_home, make_home
+from faultlab_cli.world.lab import get_home, make_home
 
 Kind = Literal["lessons", "exercises"]
 

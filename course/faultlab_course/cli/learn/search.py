@@ -1,6 +1,6 @@
 """Finds the lessons and exercises on a topic."""
 
-from faultlab_cli.concepts import normalize_term, split_words
+from faultlab_cli.bundled.concepts import normalize_term, split_words
 from faultlab_course import catalogue, exercises, play
 from faultlab_course.cli.learn.listing import ListEntry
 from faultlab_course.lesson import Lesson

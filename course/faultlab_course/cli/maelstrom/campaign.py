@@ -17,7 +17,7 @@ from faultlab.contract.run import TableRecord, Verdict
 from faultlab.sim.shrink import shrink_list
 from faultlab.text import format_count
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_folder
+from faultlab_cli.files.outputs import check_folder
 from faultlab_cli.runs.artifacts import EXIT_CODES, VERDICT_FILE, choose_default_folder
 from faultlab_cli.runs.summary import print_verdict
 from faultlab_cli.terminal.console import PipedConsole

@@ -11,7 +11,7 @@ import msgspec
 from faultlab.contract.run import Verdict
 from faultlab.contract.summary import Summary
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_replaceable
+from faultlab_cli.files.outputs import check_replaceable
 from faultlab_cli.resources.tables import print_columns
 from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE
 from faultlab_cli.terminal.console import PipedConsole

@@ -14,8 +14,8 @@ from rich.console import Console
 
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.remote import Forwarder
+from faultlab_cli.connect.prompt import StoreConnection, format_raw_reply, format_reply, run_prompt
 from faultlab_cli.errors import CliError
-from faultlab_cli.prompt import StoreConnection, format_raw_reply, format_reply, run_prompt
 from faultlab_kube.remote.client import ApiServer
 
 from tests.support.sentences import Mentioning

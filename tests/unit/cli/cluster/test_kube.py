@@ -9,7 +9,7 @@ import pytest
 
 from faultlab_cli.cluster.kube import ApiError, Kube, build_pod_proxy_path
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import read_manifests
+from faultlab_cli.files.manifest_files import read_manifests
 from faultlab_cli.resources import objects
 from faultlab_cli.terminal.plain import PlainPrinter
 

@@ -69,8 +69,8 @@ def test_the_token_is_not_printed_into_a_log(monkeypatch, capsys, command, is_te
     world = Mock(kubeconfig="kubeconfig", api_url="API", pid=1, started_at="now")
     monkeypatch.setenv("CI", ci)
     monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
-    monkeypatch.setattr("faultlab_cli.lab.start", lambda **_: world)
-    monkeypatch.setattr("faultlab_cli.lab.find_running", lambda: world)
+    monkeypatch.setattr("faultlab_cli.world.lab.start", lambda **_: world)
+    monkeypatch.setattr("faultlab_cli.world.lab.find_running", lambda: world)
     monkeypatch.setattr(
         "faultlab_cli.cluster.page.get_embedded_page_url", lambda *_: "http://here/#token=abc"
     )

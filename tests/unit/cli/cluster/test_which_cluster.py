@@ -15,13 +15,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from faultlab_cli import lab
-from faultlab_cli.cluster import contexts as where
 from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_cli.cluster.refusals import explain_refusal
 from faultlab_cli.cluster.transport import choose_proxy, create_http_client
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import World
+from faultlab_cli.world import contexts as where
+from faultlab_cli.world import lab
 from faultlab_embedded.apiserver.credentials import make_certificates
 from faultlab_kube.credentials import create_credential_provider, create_ssl_context
 from faultlab_kube.kubeconfig import KubeconfigFiles

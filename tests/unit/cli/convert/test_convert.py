@@ -14,8 +14,8 @@ from typer.testing import CliRunner
 from faultlab_cli.convert.chaos_mesh import Converter
 from faultlab_cli.convert.draft import NoEquivalent
 from faultlab_cli.errors import CliError
+from faultlab_cli.files.manifest_files import read_manifests
 from faultlab_cli.main import app
-from faultlab_cli.manifest_files import read_manifests
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.roles import Members, members_of
 from faultlab_operator.scenario.manifests import fill_defaults

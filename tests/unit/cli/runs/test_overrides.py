@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from rich.console import Console
 
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
 from faultlab_cli.runs.comparison import compare, find_earlier_run
 from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_scenario

@@ -7,9 +7,9 @@ import pytest
 from rich.console import Console
 from typer.testing import CliRunner
 
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.doctor.check import Machine
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 from faultlab_cli.runs.scenario_file import load_scenario
 from faultlab_cli.simulated import run

@@ -11,15 +11,15 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
-from faultlab_cli import lab
 from faultlab_cli.errors import CliError
+from faultlab_cli.files.manifest_files import read_documents
 from faultlab_cli.main import app
-from faultlab_cli.manifest_files import read_documents
 from faultlab_cli.own_client.new import render_starter_files
 from faultlab_cli.reference.fields import load_kinds
 from faultlab_cli.validation.applying import read_and_check
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.mistakes import MAX_MISTAKES
+from faultlab_cli.world import lab
 from faultlab_embedded.kinds.catalog import build_builtin_catalog
 
 from tests.support import ROOT

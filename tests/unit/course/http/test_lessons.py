@@ -12,7 +12,7 @@ import pytest
 import pytest_asyncio
 
 from faultlab.contract.labels import CHAOS
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_course import catalogue, play, recordings
 from faultlab_course.experiments import run_experiment
 from faultlab_course.http import lessons

@@ -15,7 +15,7 @@ from faultlab.contract.run import (
 )
 from faultlab.contract.summary import Figure
 from faultlab.history.events import Event, write_events
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_course import catalogue
 from faultlab_course.real_runs.scenarios import build_lesson_manifest
 from faultlab_operator.overrides import fill_defaults

@@ -14,8 +14,8 @@ import pytest
 from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.run import CheckRecord, CutEdge, RunEvent
 from faultlab.contract.summary import Figure
-from faultlab_cli.cluster import contexts
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled.library import SCENARIOS
+from faultlab_cli.world import contexts
 from faultlab_course import catalogue, play, recordings
 from faultlab_course.cli.learn import live
 from faultlab_course.errors import CourseError

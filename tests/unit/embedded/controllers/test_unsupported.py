@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli import lab_manifests
+from faultlab_cli.world import lab_manifests
 from faultlab_embedded.kinds.catalog import build_builtin_catalog
 from faultlab_embedded.schema.builtin import Schema, get_schema
 from faultlab_embedded.support.classes import FieldSupport

@@ -16,11 +16,11 @@ import pytest
 from rich.console import Console
 from typer.testing import CliRunner
 
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.commands.images import app
 from faultlab_cli.errors import CliError
-from faultlab_cli.images import list_library_images, list_scenario_images, prefetch
-from faultlab_cli.library import SCENARIOS
-from faultlab_cli.manifest_files import read_documents
+from faultlab_cli.files.manifest_files import read_documents
+from faultlab_cli.world.images import list_library_images, list_scenario_images, prefetch
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.images.versions import find_nearest, get_tag, parse

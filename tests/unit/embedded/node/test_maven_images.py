@@ -16,7 +16,7 @@ from typer.testing import CliRunner
 
 from faultlab_cli.commands.images import app
 from faultlab_cli.doctor.programs import KAFKA_IMAGE
-from faultlab_cli.images import list_library_images
+from faultlab_cli.world.images import list_library_images
 from faultlab_embedded.images import maven
 from faultlab_embedded.images.cache import lock_in_use
 from faultlab_embedded.images.errors import ImageError

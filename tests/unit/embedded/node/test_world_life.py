@@ -18,7 +18,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from faultlab_cli import lab_manifests
+from faultlab_cli.world import lab_manifests
 from faultlab_embedded.images.resolution import list_installation
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.store.open import open_registry

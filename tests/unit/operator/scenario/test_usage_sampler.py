@@ -11,8 +11,8 @@ import yaml
 from faultlab.contract.replacement import RemovedPod
 from faultlab.contract.run import PhaseRecord
 from faultlab_chaos.contract.resource_usage import NodeUsage, Usage
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
 from faultlab_cli.simulated.world import get_simulated_cluster
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.runs.scenario_spec import read_spec

@@ -7,11 +7,11 @@ import yaml
 from typer.testing import CliRunner
 
 from faultlab_cli.alternatives.variants import RunRequest
-from faultlab_cli.cluster import contexts
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 from faultlab_cli.validation.destination import Destination
+from faultlab_cli.world import contexts
 from faultlab_search.find.location import is_scenario_argument, locate_subject
 from faultlab_search.find.source import read_source, select_repeated_settings
 

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 from typer.testing import CliRunner
 
-from faultlab_cli.cluster import contexts
 from faultlab_cli.main import app
+from faultlab_cli.world import contexts
 from faultlab_search.find import command
 from faultlab_search.find.command import FindCommand
 

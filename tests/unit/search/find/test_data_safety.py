@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
-from faultlab_cli.cluster import contexts
+from faultlab_cli.world import contexts
 from faultlab_search.find.observations import Traffic
 from faultlab_search.find.planner import list_experiments
 from faultlab_search.find.subject import Subject

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from faultlab_cli.cluster.contexts import EMBEDDED_ORIGIN
 from faultlab_cli.cluster.kube import ApiError
+from faultlab_cli.world.contexts import EMBEDDED_ORIGIN
 from faultlab_embedded.images.folders.registry import Folder, FolderRegistry
 from faultlab_search.discovery.inventory import build_inventory
 from faultlab_search.find.fingerprints import compute_fingerprints

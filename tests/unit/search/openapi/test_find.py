@@ -11,9 +11,9 @@ from typer.testing import CliRunner
 from faultlab.contract.audits import DUPLICATES_AUDIT
 from faultlab.contract.labels import CHAOS
 from faultlab.contract.run import CheckRecord
-from faultlab_cli.cluster import contexts
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
+from faultlab_cli.world import contexts
 from faultlab_search.find import command
 from faultlab_search.openapi import generator, trial
 

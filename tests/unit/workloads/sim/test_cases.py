@@ -20,8 +20,8 @@ from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, read_case, sh
 from faultlab.systems.raft.simulation import run_seed, simulate
 from faultlab.systems.raft.simulation.case import RaftCase, draw_case
 from faultlab.systems.simulations import simulation_of
-from faultlab_cli import campaigns
 from faultlab_cli.main import app
+from faultlab_cli.simulated import campaigns
 
 from tests.support.platforms import needs_linux
 

@@ -15,8 +15,8 @@ from faultlab.sim.hosted.observer import Observer
 from faultlab.sim.hosted.options import Options
 from faultlab.sim.hosted.run import Simulated, simulate
 from faultlab.sim.loop import MS
-from faultlab_cli.campaigns import configure
 from faultlab_cli.errors import CliError
+from faultlab_cli.simulated.campaigns import configure
 
 from tests.example_system import services
 from tests.example_system.member.simulation import SIMULATION, MirrorCase

@@ -13,9 +13,9 @@ import msgspec
 import pytest
 from typer.testing import CliRunner
 
-from faultlab_cli import lab
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
+from faultlab_cli.world import lab
 from faultlab_course import catalogue, play
 from faultlab_course.cli.learn import diagrams, lesson_flow, listing, progress, runs, stepper
 from faultlab_course.cli.learn.dialogue import Dialogue, StudentQuit

@@ -17,8 +17,8 @@ from faultlab.systems.raft.core.messages import Entry, EntryKind, HardState, Sna
 from faultlab.systems.raft.storage import inspection
 from faultlab.systems.raft.storage.inspection import inspect_directory
 from faultlab.systems.raft.storage.store import Storage, StorageSettings, open_storage
+from faultlab_cli.commands.wal import EXIT_NO_LOG, app
 from faultlab_cli.errors import CliError
-from faultlab_cli.wal import EXIT_NO_LOG, app
 
 from tests.unit.workloads.systems.raft.storage.damage import KINDS, LOCATIONS, MEMBER_DIR, Now, make_case
 

@@ -11,13 +11,13 @@ from pathlib import Path
 from rich.console import Console
 
 from faultlab.masking.manifests import describe_placeholder_problem
-from faultlab_cli.cluster import contexts
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, RunWorld, World
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import choose_namespace, run_scenario
+from faultlab_cli.world import contexts
 
 ScenarioRunner = Callable[[Document, Path | None, ci.CiReports], Outcome]
 """Runs a scenario into a folder. The caller prints its last screen. Raises CliError."""
@@ -105,7 +105,7 @@ def open_world(
     ) as kube:
         if target.is_embedded:
             # This imports the models of all systems, so it runs while the world's operator starts.
-            from faultlab_cli.images import prefetch
+            from faultlab_cli.world.images import prefetch
 
             for scenario in scenarios:
                 prefetch(scenario, console)
@@ -150,7 +150,7 @@ def _keep_running(scenario: Document, cli_options: str, console: Console, *, is_
     commands[f"faultlab exec POD{cli_options} -- sh"] = "opens a shell in a pod"
     commands[f"faultlab delete scenario {scenario['metadata']['name']}{cli_options}"] = "removes the systems"
     if is_embedded:
-        from faultlab_cli import lab
+        from faultlab_cli.world import lab
 
         lab.start(persist=True)
         commands["faultlab down"] = "then stops the embedded world"

@@ -8,7 +8,7 @@ import yaml
 from rich.console import Console
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.outputs import check_file, check_folder, check_replaceable
+from faultlab_cli.files.outputs import check_file, check_folder, check_replaceable
 from faultlab_cli.runs.ci import CiReports
 from faultlab_cli.simulated import run as simulation
 from faultlab_operator.runs.record import ARTIFACTS

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from faultlab_cli import examples
+from faultlab_cli.bundled import examples
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from faultlab_cli import library
-from faultlab_cli.chapters import CHAPTERS, OTHER, find_chapter
+from faultlab_cli.bundled import library
+from faultlab_cli.bundled.chapters import CHAPTERS, OTHER, find_chapter
+from faultlab_cli.bundled.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_cli.main import app
 from faultlab_cli.runs.scenario_file import load_scenario
 
@@ -85,7 +85,7 @@ def test_a_wheel_has_the_manifests_where_they_are_searched_for(
 def test_every_scenario_has_a_chapter() -> None:
     assert find_chapter("raft-something-new") == OTHER
     missing = [name for name in SCENARIOS.list_names() if find_chapter(name) == OTHER]
-    assert not missing, "add these to cli/faultlab_cli/chapters.py"
+    assert not missing, "add these to cli/faultlab_cli/bundled/chapters.py"
 
 
 def test_scenarios_are_listed_under_their_chapters() -> None:

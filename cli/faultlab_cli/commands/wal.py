@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from faultlab_cli.commands.lazy import TYPER_SETTINGS
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import TYPER_SETTINGS
 from faultlab_cli.options import make_output_option
 from faultlab_cli.terminal.documents import Output, print_document
 
@@ -53,7 +53,7 @@ def inspect(
         print_document(_to_plain_data(reports), Output.json if as_json else output)
         return
     from faultlab_cli.terminal.console import PipedConsole
-    from faultlab_cli.wal_output import print_report
+    from faultlab_cli.terminal.wal_output import print_report
 
     console = PipedConsole()
     for report in reports:
@@ -69,7 +69,7 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
         print_document(_to_plain_data(reports), Output.json if as_json else output)
     else:
         from faultlab_cli.terminal.console import PipedConsole
-        from faultlab_cli.wal_output import format_verdict
+        from faultlab_cli.terminal.wal_output import format_verdict
 
         console = PipedConsole()
         for report in reports:

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from faultlab_cli import concepts
-from faultlab_cli.library import SCENARIOS
+from faultlab_cli.bundled import concepts
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.main import app
 
 from tests.support import ROOT

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import typer
 
-from faultlab_cli.library import FAULTS, SCENARIOS, ManifestLibrary
+from faultlab_cli.bundled.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_kube.crds import find_crd_folder
 
 BUILT_IN_KINDS: Final = (
@@ -86,8 +86,8 @@ def _complete_object_names(kind: str, ctx: typer.Context, incomplete: str) -> li
     params: dict[str, Any] = ctx.params
     if not kind or any(params.get(option) for option in ("world", "context", "kubeconfig")):
         return []  # A cluster may take its time to answer.
-    from faultlab_cli.cluster.contexts import connect_existing
     from faultlab_cli.errors import CliError
+    from faultlab_cli.world.contexts import connect_existing
 
     try:
         kube = connect_existing(None, None, None)

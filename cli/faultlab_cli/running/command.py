@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING
 from rich.console import Console
 
 from faultlab_cli.alternatives.variants import RunRequest, Variant
-from faultlab_cli.cluster import contexts
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Document, Manifest
+from faultlab_cli.files.manifest_files import Document, Manifest
+from faultlab_cli.running.runner import RunTarget, ScenarioRunner, open_world
 from faultlab_cli.runs.artifacts import choose_default_folder
 from faultlab_cli.runs.ci import CiReports, SeriesCiReports
 from faultlab_cli.runs.outcome import NextStep, Outcome
-from faultlab_cli.runs.runner import RunTarget, ScenarioRunner, open_world
 from faultlab_cli.runs.series import run_series
 from faultlab_cli.validation.destination import Destination, choose_destination
 from faultlab_cli.validation.running import check_scenarios
+from faultlab_cli.world import contexts
 
 if TYPE_CHECKING:
     from faultlab_search.compose.project import ComposeOptions
@@ -114,7 +114,7 @@ class RunCommand:
 
         Raises CliError for options that apply to a single run.
         """
-        from faultlab_cli.alternatives.series import build_variants, compare_variants, run_variants
+        from faultlab_cli.running.alternatives import build_variants, compare_variants, run_variants
 
         single_run_options = {
             "--junit": self.ci_reports.junit,

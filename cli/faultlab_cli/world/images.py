@@ -10,10 +10,10 @@ from rich.console import Console
 from rich.text import Text
 
 from faultlab.masking.masker import Masker, can_be_secret, is_secret_name
-from faultlab_cli.chapters import PUBLISHED_FINDINGS, find_chapter
+from faultlab_cli.bundled.chapters import PUBLISHED_FINDINGS, find_chapter
+from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.errors import CliError
-from faultlab_cli.library import SCENARIOS
-from faultlab_cli.manifest_files import read_documents
+from faultlab_cli.files.manifest_files import read_documents
 from faultlab_embedded.images.build import Progress
 from faultlab_embedded.images.errors import ImageError, UnknownImage
 from faultlab_embedded.images.versions import get_tag
@@ -129,7 +129,7 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
         case _:
             return
     from faultlab.contract.locustfile.variables import REQUIREMENTS_VARIABLE, encode_requirements_request
-    from faultlab_cli.lab_manifests import INSTALLER
+    from faultlab_cli.world.lab_manifests import INSTALLER
     from faultlab_embedded.images.requirements import install, parse_package_request
     from faultlab_operator.loads.locustfile import Locustfile
 

@@ -8,7 +8,7 @@ from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_chaos.contract.traffic import Fetched, SeenConnection
 
-from tests.unit.cli.test_witness import FakeCluster, verdict_on
+from tests.unit.cli.witness.test_witness import FakeCluster, verdict_on
 
 HOST, POD = "192.0.2.7", "192.0.2.1"
 FAST, ABORTED = Fetched("ok", 3, 200, (("X-Tag", "a, b"),), b'{"a": {"b": 1}, "c": 2}'), Fetched("aborted", 1)

@@ -10,12 +10,12 @@ from rich.text import Text
 
 from faultlab_cli.alternatives.variants import RunRequest, Variant, build_alternatives
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import Manifest
-from faultlab_cli.outputs import check_folder
+from faultlab_cli.files.manifest_files import Manifest
+from faultlab_cli.files.outputs import check_folder
+from faultlab_cli.running.runner import ScenarioRunner
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.comparison import PAGE_FILE, compare_summaries
 from faultlab_cli.runs.outcome import Outcome
-from faultlab_cli.runs.runner import ScenarioRunner
 from faultlab_cli.runs.series import describe_worst, pick_worst_exit_code
 from faultlab_cli.terminal.documents import Output
 from faultlab_cli.validation.destination import Destination

@@ -11,10 +11,10 @@ from typing import Annotated
 import typer
 
 from faultlab.systems import HOSTED
+from faultlab_cli.commands.lazy import TYPER_SETTINGS
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazy_commands import TYPER_SETTINGS
+from faultlab_cli.files.outputs import check_file, check_folder, check_replaceable
 from faultlab_cli.options import make_output_option
-from faultlab_cli.outputs import check_file, check_folder, check_replaceable
 from faultlab_cli.terminal.documents import Output
 
 _CAMPAIGN_OPTIONS = {
@@ -103,7 +103,7 @@ def simulate(
             "--case takes its settings from the file",
         )
     from faultlab.systems.simulations import simulation_of
-    from faultlab_cli import campaigns
+    from faultlab_cli.simulated import campaigns
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=output is not Output.table)

@@ -9,8 +9,8 @@ from typer.testing import CliRunner
 
 from faultlab_cli.cluster.kube import Resource
 from faultlab_cli.errors import CliError
+from faultlab_cli.files.manifest_files import read_manifests
 from faultlab_cli.main import app
-from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_series
 from faultlab_kube.errors import InputError

@@ -18,8 +18,8 @@ from faultlab.runtime.resp.inline import split_words
 from faultlab.runtime.resp.local_commands import LOCAL_COMMANDS
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.remote import Forwarder
+from faultlab_cli.connect.store_pods import StorePodFinder
 from faultlab_cli.errors import CliError
-from faultlab_cli.store_pods import StorePodFinder
 from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_kube.remote.client import PodName
 

@@ -3,7 +3,7 @@
 import pytest
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.lab import read_ip_families
+from faultlab_cli.world.lab import read_ip_families
 
 
 @pytest.mark.parametrize(

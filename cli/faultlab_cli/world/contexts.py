@@ -68,7 +68,7 @@ def use_cluster(
 
         yield connect(kubeconfig, context)
         return
-    from faultlab_cli import lab
+    from faultlab_cli.world import lab
 
     with console.status("Starting the embedded world"):
         stack = contextlib.ExitStack()
@@ -90,7 +90,7 @@ def connect_existing(
         from faultlab_cli.cluster.kube import connect
 
         return connect(kubeconfig, context)
-    from faultlab_cli import lab
+    from faultlab_cli.world import lab
 
     info = lab.find_running()
     if info is None:
@@ -105,7 +105,7 @@ def connect_existing(
 
 def warn_of_full_disk() -> None:
     """Prints a warning if the embedded world cannot store changes."""
-    from faultlab_cli.lab import get_home
+    from faultlab_cli.world.lab import get_home
     from faultlab_embedded.world.disk import describe_full_disk
 
     if full_disk := describe_full_disk(get_home()):
@@ -116,8 +116,8 @@ def warn_of_full_disk() -> None:
 
 def _connect_embedded(kubeconfig: str) -> "Kube":
     """Returns a client for the embedded world that can tell whether the world has ended."""
-    from faultlab_cli import lab
     from faultlab_cli.cluster.kube import connect
+    from faultlab_cli.world import lab
 
     kube = connect(Path(kubeconfig), None, origin=EMBEDDED_ORIGIN)
     kube.options = ""  # The embedded world is the default.

@@ -7,7 +7,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.lab_manifests import (
+from faultlab_cli.world.lab_manifests import (
     INSTALLER,
     OPERATOR,
     OPERATOR_PORT,
