@@ -60,8 +60,9 @@ COPY chaos chaos/
 COPY charts charts/
 COPY workloads workloads/
 COPY operator operator/
+COPY course course/
 COPY docs docs/
-# Command line and embedded world stay outside (.dockerignore), and so does the command that would need them. The
+# Command line, search and embedded world stay outside (.dockerignore), and so does the command that would need them. The
 # library of scenarios and the manual come along for the lab's page. If the manual's site is built, its WebAssembly and
 # stored runs are compressed, which saves 9 MB.
 RUN /build/backend/bin/pip wheel --no-deps --no-build-isolation --no-index --wheel-dir /build/wheels . \

@@ -158,7 +158,7 @@ lint: install ## Style, formatting, the direction of imports, undeclared depende
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports
-	$(BIN)/deptry operator workloads chaos embedded cli
+	$(BIN)/deptry operator workloads chaos embedded cli course search
 	$(BIN)/deptry tests tools benchmarks $(ONLY_TRANSITIVE)
 
 format: install ## Rewrite the code in the project's format
@@ -202,7 +202,7 @@ $(SITE_VENV)/.installed: tools/site/requirements.lock tools/site/wheels.lock too
 	@touch $@
 
 docs: $(SITE_VENV)/.installed ## Build the manual's site, for `faultlab docs` and the lab's page; broken links fail (needs npm)
-	@PYTHONPATH=cli:operator:workloads:chaos:tools/site/browser $(SITE_VENV)/bin/python tools/site/build.py
+	@PYTHONPATH=cli:operator:workloads:chaos:course:tools/site/browser $(SITE_VENV)/bin/python tools/site/build.py
 
 pictures: install docs ## Make the manual's pictures anew from real runs, or ONLY=sandbox or ONLY=examples (needs Chromium, and a quiet machine)
 	@$(BIN)/pip install --quiet --disable-pip-version-check 'pillow>=11,<13'

@@ -35,7 +35,8 @@ VERSION=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' workloads/faultlab/__init__.p
 # With its registry, since Podman would otherwise put it under localhost/, where the nodes do not look.
 IMAGE=docker.io/faultlab/faultlab:$VERSION
 IMAGE_SOURCES="Dockerfile .dockerignore requirements.lock requirements-build.lock pyproject.toml README.md LICENSE docs
-  chaos/faultlab_chaos chaos/scenarios charts/faultlab/files/crds operator/faultlab_kube operator/faultlab_operator workloads/faultlab"
+  chaos/faultlab_chaos chaos/scenarios charts/faultlab/files/crds operator/faultlab_kube operator/faultlab_operator workloads/faultlab
+  course/faultlab_course"
 RESULTS=results/kind
 LOG=$RESULTS/$CLUSTER.log
 

@@ -36,7 +36,7 @@ PROJECT = ROOT / "pyproject.toml"
 LOCK = ROOT / "requirements-dev.lock"
 STAMPS = {"runs": VENV / ".runs", "all": VENV / ".installed"}
 TARGETS = {"runs": ".", "all": ".[dev]"}
-SOURCES = ("operator", "workloads", "chaos", "embedded", "cli")
+SOURCES = ("operator", "workloads", "chaos", "embedded", "cli", "course", "search")
 SELDOM_IMPORTED = r"/site-packages/(kubernetes/|pip/|_pytest/|pygments/lexers/|.*/(tests|testing)/)"
 """Three quarters of the installed source, most of it Kubernetes' generated clients."""
 OF_KUBERNETES = "import kopf, kubernetes.aio.dynamic"

@@ -1,1 +1,1 @@
-"""The `faultlab` command. It depends on all other packages but the pytest plugin."""
+"""The `faultlab` command. The course and the search add their commands through `faultlab.add_ons`."""

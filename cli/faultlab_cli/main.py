@@ -14,7 +14,8 @@ from typing import Annotated
 import typer
 
 from faultlab import __version__
-from faultlab_cli.commands import lazy as lazy_commands
+from faultlab.add_ons import ADD_ONS
+from faultlab_cli.commands import lazy
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED, OutputClosed
 from faultlab_cli.terminal.escaping import escape_controls
@@ -22,60 +23,60 @@ from faultlab_cli.terminal.escaping import escape_controls
 _YOUNG_OBJECTS = 20_000
 """The garbage collector's first threshold."""
 
-COMMANDS: lazy_commands.Sections = {
+COMMANDS: lazy.Sections = {
     "Run and judge": {
-        "run": "commands.runs:run",
-        "find": "commands.find:find",
-        "try": "commands.discovery:try_namespace",
-        "scenarios": "commands.library:scenarios",
-        "faults": "commands.library:faults",
-        "report": "commands.runs:report",
-        "compare": "commands.runs:compare",
-        "check": "commands.runs:check",
-        "judge": "commands.runs:judge",
-        "test": "commands.nodes:nodes_under_test",
-        "client": "commands.client:app",
-        "witness": "commands.witness:witness",
-        "convert": "commands.convert:app",
-        "sim": "sim:app",
+        "run": "faultlab_cli.commands.runs:run",
+        "find": ADD_ONS["find"],
+        "try": ADD_ONS["try"],
+        "scenarios": "faultlab_cli.commands.library:scenarios",
+        "faults": "faultlab_cli.commands.library:faults",
+        "report": "faultlab_cli.commands.runs:report",
+        "compare": "faultlab_cli.commands.runs:compare",
+        "check": "faultlab_cli.commands.runs:check",
+        "judge": "faultlab_cli.commands.runs:judge",
+        "test": ADD_ONS["test"],
+        "client": "faultlab_cli.commands.client:app",
+        "witness": "faultlab_cli.commands.witness:witness",
+        "convert": "faultlab_cli.commands.convert:app",
+        "sim": "faultlab_cli.commands.sim:app",
     },
     "Learn": {
-        "learn": "commands.learn:learn",
-        "sandbox": "commands.sandbox:sandbox",
-        "exercise": "commands.exercise:exercise",
+        "learn": ADD_ONS["learn"],
+        "sandbox": ADD_ONS["sandbox"],
+        "exercise": ADD_ONS["exercise"],
     },
     "Watch": {
-        "top": "commands.watching:top",
-        "events": "commands.watching:events",
+        "top": "faultlab_cli.commands.watching:top",
+        "events": "faultlab_cli.commands.watching:events",
     },
     "The store": {
-        "connect": "commands.pods:connect",
+        "connect": "faultlab_cli.commands.pods:connect",
     },
     "The embedded world": {
-        "up": "commands.embedded:up",
-        "status": "commands.embedded:status",
-        "down": "commands.embedded:down",
-        "images": "commands.images:app",
+        "up": "faultlab_cli.commands.embedded:up",
+        "status": "faultlab_cli.commands.embedded:status",
+        "down": "faultlab_cli.commands.embedded:down",
+        "images": "faultlab_cli.commands.images:app",
     },
     "Objects, as with kubectl": {
-        "get": "commands.objects:get",
-        "apply": "commands.objects:apply",
-        "explain": "commands.explain:explain",
-        "describe": "commands.objects:describe",
-        "logs": "commands.objects:logs",
-        "exec": "commands.pods:execute",
-        "port-forward": "commands.pods:port_forward",
-        "delete": "commands.objects:delete",
+        "get": "faultlab_cli.commands.objects:get",
+        "apply": "faultlab_cli.commands.objects:apply",
+        "explain": "faultlab_cli.commands.explain:explain",
+        "describe": "faultlab_cli.commands.objects:describe",
+        "logs": "faultlab_cli.commands.objects:logs",
+        "exec": "faultlab_cli.commands.pods:execute",
+        "port-forward": "faultlab_cli.commands.pods:port_forward",
+        "delete": "faultlab_cli.commands.objects:delete",
     },
     "Locks": {
-        "lock": "commands.locks:lock",
+        "lock": "faultlab_cli.commands.locks:lock",
     },
     "This machine": {
-        "doctor": "commands.machine:doctor",
-        "docs": "commands.docs:docs",
-        "examples": "commands.examples:examples",
-        "wal": "wal:app",
-        "version": "commands.machine:version",
+        "doctor": "faultlab_cli.commands.machine:doctor",
+        "docs": "faultlab_cli.commands.docs:docs",
+        "examples": "faultlab_cli.commands.examples:examples",
+        "wal": "faultlab_cli.commands.wal:app",
+        "version": "faultlab_cli.commands.machine:version",
     },
 }
 """All commands, by their heading on the help page.
@@ -85,9 +86,7 @@ A new command needs one line here and a function in `commands`, whose docstring 
 
 EXIT_INTERRUPTED = 130
 
-app = typer.Typer(
-    name="faultlab", cls=lazy_commands.build_group_class(COMMANDS), **lazy_commands.ROOT_TYPER_SETTINGS
-)
+app = typer.Typer(name="faultlab", cls=lazy.build_group_class(COMMANDS), **lazy.ROOT_TYPER_SETTINGS)
 
 
 @app.callback(invoke_without_command=True)

@@ -6,6 +6,8 @@ from typing import Annotated, Any
 
 import typer
 
+DEFAULT_NAMESPACE = "faultlab"
+"""The namespace used if neither the command nor the context names one."""
 DEFAULT_LAB_NAMESPACE = "faultlab-system"
 
 

@@ -1,0 +1,1 @@
+"""The search for failures: `faultlab find` and `faultlab try`, with Compose files and OpenAPI documents."""

@@ -14,7 +14,7 @@ from tests.e2e.lab import FAULTLAB, ROOT
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded, pytest.mark.extended, pytest.mark.timeout(400)]
 
 EXAMPLE = ROOT / "tests" / "example_system"
-SOURCES = ("workloads", "operator", "chaos", "embedded", "cli")
+SOURCES = ("workloads", "operator", "chaos", "embedded", "cli", "course", "search")
 FOLDERS = {
     "member": "workloads/faultlab/systems/mirror",
     "resource": "operator/faultlab_operator/systems/mirror",

@@ -70,7 +70,7 @@ def test_each_command_of_the_tutorial_and_the_how_to_is_typed_by_a_test() -> Non
 
 
 def test_the_readme_counts_the_lessons_and_exercises() -> None:
-    course = ROOT / "workloads" / "faultlab" / "course"
+    course = ROOT / "course" / "faultlab_course"
     counts = [len(list((course / folder).glob("*.toml"))) for folder in ("lessons", "exercises/texts")]
     stated = re.search(r"(\d+) lessons and (\d+) coding exercises", (ROOT / "README.md").read_text())
     assert stated

@@ -126,7 +126,7 @@ def test_shared_code_names_no_systems_checks() -> None:
     named = re.compile(rf"\b({'|'.join(names)})\b")
     found = {
         str(path.relative_to(ROOT))
-        for top in ("operator", "cli")
+        for top in ("operator", "cli", "search")
         for path in (ROOT / top).rglob("*.py")
         if OPERATOR / "systems" not in path.parents and _code_matches(path, named)
     }
@@ -151,24 +151,13 @@ def _code_matches(path: Path, pattern: re.Pattern[str]) -> bool:
 
 @pytest.mark.slow
 def test_shared_code_names_no_hosted_protocol() -> None:
-    """Its hosts, in a process and in the simulator, ask the table `HOSTED`; a load may have words for it.
-
-    The course's experiments and its sandbox may import it, because they draw its messages and state, and
-    exercises replace its methods. A protocol needs none of them to run.
-    """
+    """Its hosts, in a process and in the simulator, ask the table `HOSTED`; a load may have words for it."""
     package = ROOT / "workloads" / "faultlab"
     graph = grimp.build_graph("faultlab", cache_dir=None)
     for name in HOSTED:
-        users = graph.find_downstream_modules(f"faultlab.systems.{name}", as_package=True)
-        course = (
-            "faultlab_course.experiments.",
-            "faultlab_course.exercises.",
-            "faultlab_course.sandbox.engine.",
-        )
-        assert not {user for user in users if not user.startswith(course)}
+        assert not graph.find_downstream_modules(f"faultlab.systems.{name}", as_package=True)
         named = re.compile(rf'"{name}"|\bfaultlab\.systems\.{name}\b')
         homes = {package / "systems" / name}
-        homes |= {package / "course" / part for part in ("experiments", "exercises", "sandbox")}
         modules = [path for path in package.rglob("*.py") if not homes & {*path.parents}]
         found = {str(path.relative_to(package)) for path in modules if named.search(path.read_text())}
         assert found - {"load/drivers/__init__.py"} == {"systems/__init__.py"}
@@ -253,7 +242,7 @@ def test_shared_code_names_no_systems_types_of_event() -> None:
     )
     shared = [
         path
-        for top in ("operator", "cli")
+        for top in ("operator", "cli", "search")
         for path in (ROOT / top).rglob("*.py")
         if OPERATOR / "systems" not in path.parents
     ]

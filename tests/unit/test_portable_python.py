@@ -22,7 +22,7 @@ MISSING = re.compile(
 @pytest.mark.slow
 def test_only_the_wrappers_name_what_portable_builds_lack():
     found = []
-    for folder in ("operator", "workloads", "chaos", "embedded", "cli"):
+    for folder in ("operator", "workloads", "chaos", "embedded", "cli", "course", "search"):
         for file in (ROOT / folder).rglob("*.py"):
             if file.name != "linux_calls.py":
                 found += [f"{file.relative_to(ROOT)}: {use[0]}" for use in MISSING.finditer(file.read_text())]

@@ -16,12 +16,22 @@ from faultlab_course.sandbox import contents as sandbox
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-PLAYER = ROOT / "operator" / "faultlab_operator" / "http" / "built_player"
+PLAYER = ROOT / "course" / "faultlab_course" / "http" / "built_player"
 WHEELS = ROOT / "build" / "wheels"
 """Where `make docs` fetches wheels.lock to."""
 PYODIDE = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "pyodide-lock.json", "python_stdlib.zip")
-PACKAGES = (ROOT / "workloads" / "faultlab", ROOT / "chaos" / "faultlab_chaos")
-NOT_PACKED = ("faultlab/load/", "faultlab/systems/postgres/", "faultlab/course/recordings/")
+PACKAGES = (
+    ROOT / "workloads" / "faultlab",
+    ROOT / "chaos" / "faultlab_chaos",
+    ROOT / "course" / "faultlab_course",
+)
+NOT_PACKED = (
+    "faultlab/load/",
+    "faultlab/systems/postgres/",
+    "faultlab_course/recordings/",
+    "faultlab_course/cli/",
+    "faultlab_course/real_runs/",
+)
 """The largest folders that no simulation imports."""
 PACKED_SUFFIXES = {".py", ".toml", ".txt", ".sql"}
 

@@ -2,7 +2,6 @@
 
 import logging
 
-
 # The version of package, chart and image. After changing it, run `make generate`.
 __version__ = "0.6.0"
 

@@ -27,7 +27,7 @@ from faultlab.contract.member import EXIT_DATA, MEMORY_LIMIT_VARIABLE, RaftConfi
 from faultlab.contract.ports import ADMIN_PORT, LOCUST_PORT, PEER_PORT
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.runtime.errors import ConfigError, MemberError
-from faultlab.systems import HOSTED, package_of
+from faultlab.systems import HOSTED
 
 _MAX_CONFIG_BYTES = 1024 * 1024
 
@@ -138,7 +138,7 @@ def _run_hosted(package: str, arguments: argparse.Namespace) -> None:
     from faultlab.runtime.hosted.member import HostedMember
     from faultlab.runtime.process import log_to_stderr, run
 
-    system = import_module(f"{package_of(package)}.system").SYSTEM
+    system = import_module(f"faultlab.systems.{package}.system").SYSTEM
     log_to_stderr()
     run(lambda: HostedMember(system, config, arguments.member, arguments.listen))
 

@@ -11,7 +11,7 @@ from typing import Final
 
 from faultlab_cli.errors import CliError
 
-PACKAGE_FOLDER = Path(__file__).parent
+PACKAGE_FOLDER = Path(__file__).parents[1]
 FOLDER_NAME: Final = "examples"
 
 

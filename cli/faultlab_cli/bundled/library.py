@@ -10,7 +10,7 @@ from pathlib import Path
 
 from faultlab_cli.errors import CliError
 
-PACKAGE_FOLDER = Path(__file__).parent
+PACKAGE_FOLDER = Path(__file__).parents[1]
 SUFFIXES = (".yaml", ".yml")
 
 

@@ -20,7 +20,7 @@ import httpx
 from faultlab_cli.cluster import refusals
 from faultlab_cli.cluster.transport import create_http_client
 from faultlab_cli.errors import CliError
-from faultlab_cli.namespaces import DEFAULT_NAMESPACE
+from faultlab_cli.options import DEFAULT_NAMESPACE
 from faultlab_kube import wire
 from faultlab_kube.credentials import CredentialsError
 from faultlab_kube.kubeconfig import KubeconfigError, KubeconfigFiles, KubeContext

@@ -1,13 +1,12 @@
 """`faultlab convert`: turns other tools' manifests into the lab's."""
 
-from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from faultlab.add_ons import load_add_on
 from faultlab_cli.commands.lazy import TYPER_SETTINGS
 from faultlab_cli.errors import CliError
-from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, AllowOutside, Overrides, Without
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_cli.terminal.escaping import escape_controls
 
@@ -23,35 +22,7 @@ def _convert() -> None:
     """Convert Chaos Mesh manifests and Compose files into the lab's manifests."""
 
 
-@app.command()
-def compose(
-    file: Annotated[Path, typer.Argument(metavar="FILE", help="A Compose file.")] = Path("compose.yaml"),
-    overrides: Overrides = None,
-    without: Without = None,
-    allow_outside: AllowOutside = False,
-) -> None:
-    """Print a Compose file's Kubernetes manifests, and every difference on standard error. Needs no cluster.
-
-    The Secrets that they refer to are not printed.
-    """
-    from faultlab_cli.terminal.console import PipedConsole
-    from faultlab_search.compose.isolation import build_egress_policy
-    from faultlab_search.compose.project import ComposeOptions, read_project
-    from faultlab_search.compose.translation import Translation
-
-    console = PipedConsole(stderr=True, highlight=False, soft_wrap=True)
-    project = read_project(ComposeOptions(file, overrides or (), without or ()), console)
-    translation = Translation(project, on_cluster=True)
-    policies = [] if allow_outside else [build_egress_policy(DEFAULT_LAB_NAMESPACE)]
-    typer.echo(translation.format_manifests(policies), nl=False)
-    for note in translation.list_notes():
-        console.print(note)
-    if policies:
-        console.print(
-            "Added: a NetworkPolicy. Unlike `faultlab find`, kubectl does not test that it is enforced."
-        )
-    if secrets := translation.volumes.secrets:
-        console.print(f"Not printed: the Secrets {', '.join(secrets)}. `faultlab find` creates them.")
+app.command("compose")(load_add_on("convert compose"))
 
 
 @app.command("chaos-mesh")

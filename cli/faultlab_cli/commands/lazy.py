@@ -1,7 +1,7 @@
 """A command group that imports each command on first use, so that a start only pays for one command."""
 
 from collections.abc import Iterator, Mapping
-from importlib import import_module
+from pkgutil import resolve_name
 from typing import Any
 
 import typer
@@ -12,8 +12,7 @@ from faultlab_cli.terminal.broken_pipe import detect_broken_pipe
 Sections = Mapping[str, Mapping[str, str]]
 """Maps each heading of the help page to its commands, and each command's name to its `module:attribute`.
 
-The module is within this package. The attribute is a function with typer's annotations, or a Typer with
-commands of its own.
+The attribute is a function with typer's annotations, or a Typer with commands of its own.
 """
 
 CONTEXT_SETTINGS: dict[str, Any] = {"help_option_names": ["-h", "--help"], "max_content_width": 110}
@@ -55,8 +54,7 @@ class LazyCommands(Mapping[str, Any]):
 
 def _load_command(name: str, target: str) -> Any:
     """Imports the function or Typer app at `MODULE:ATTRIBUTE`, and returns it as the named command."""
-    module, _, attribute = target.partition(":")
-    app = getattr(import_module(f"{__package__}.{module}"), attribute)
+    app = resolve_name(target)
     if not isinstance(app, typer.Typer):
         wrapper = typer.Typer(**TYPER_SETTINGS)
         wrapper.command(name)(app)

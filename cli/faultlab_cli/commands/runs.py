@@ -9,6 +9,7 @@ from typing import Annotated
 
 import typer
 
+from faultlab.add_ons import load_add_on
 from faultlab_cli.commands import completion
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import (
@@ -188,9 +189,9 @@ def run(
     target = RunTarget(world, namespace, seed, context, kubeconfig, lab_namespace)
     compose_options = None
     if compose:
-        from faultlab_search.compose.project import ComposeOptions
-
-        compose_options = ComposeOptions(compose, overrides or (), without or (), allow_outside, setup or ())
+        compose_options = load_add_on("run --compose")(
+            compose, overrides or (), without or (), allow_outside, setup or ()
+        )
     elif overrides or without or setup or allow_outside:
         raise CliError("--override, --without, --setup and --allow-outside need --compose FILE")
     request = build_request(

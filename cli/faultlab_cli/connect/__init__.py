@@ -1,0 +1,1 @@
+"""`faultlab connect`: a prompt on a store."""

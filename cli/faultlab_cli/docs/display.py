@@ -60,16 +60,16 @@ def serve(anchor: Anchor, port: int, open_browser: bool) -> None:
     """
     import asyncio
 
-    from faultlab_course.cli.learn import web_launcher, web_server
+    from faultlab_cli.docs import server
 
-    app = web_server.build_manual_application(SITE if has_site(anchor) else None)
-    with web_launcher.listen(port, serves_course=has_site(anchor)) as listener:
-        target = build_url(anchor, f"http://{web_launcher.LOOPBACK}:{listener.getsockname()[1]}")
+    app = server.build_manual_application(SITE if has_site(anchor) else None)
+    with server.listen(port, serves_course=has_site(anchor)) as listener:
+        target = build_url(anchor, f"http://{server.LOOPBACK}:{listener.getsockname()[1]}")
         typer.echo(target)
         typer.echo("Ctrl-C stops it.", err=True)
         if open_browser:
             browser.open_address(target)
-        asyncio.run(web_launcher.run_application(app, listener))
+        asyncio.run(server.run_application(app, listener))
 
 
 def print_markdown(anchor: Anchor) -> None:

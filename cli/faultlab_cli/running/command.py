@@ -4,13 +4,14 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from rich.console import Console
 
+from faultlab.add_ons import load_add_on
 from faultlab_cli.alternatives.variants import RunRequest, Variant
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.manifest_files import Document, Manifest
@@ -23,8 +24,12 @@ from faultlab_cli.validation.destination import Destination, choose_destination
 from faultlab_cli.validation.running import check_scenarios
 from faultlab_cli.world import contexts
 
-if TYPE_CHECKING:
-    from faultlab_search.compose.project import ComposeOptions
+
+class ComposeProject(Protocol):
+    """What the search gives for `--compose`."""
+
+    def start(self, command: "RunCommand", scenarios: Sequence[Document], stack: ExitStack) -> None:
+        """Starts a copy, which `stack` removes, and points the scenarios at it."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,7 +48,7 @@ class RunCommand:
     verbose: bool = False
     next_steps: Sequence[NextStep] = ()
     """Advice to add to the last screen of each run."""
-    compose: "ComposeOptions | None" = None
+    compose: ComposeProject | None = None
     """The Compose project on whose copy the scenarios run."""
     headers: Sequence[str] = ()
     """The headers of a load that `find` has generated, each as `NAME: VALUE`."""
@@ -188,34 +193,11 @@ class RunCommand:
         scenarios = [variant.document for variant in variants]
         with ExitStack() as stack:
             if self.compose:
-                from faultlab_cli.runs.secrets import with_copy_secret
-                from faultlab_search.compose.copy import Copy
-                from faultlab_search.compose.front import find_loaded_port
-
-                copy = Copy(self.compose, self.target, find_loaded_port(scenarios[0]), self.console)
-                copy.print_plan()
-                namespace, _ = stack.enter_context(copy.start(keep=self.keep))
-                for scenario in scenarios:
-                    scenario["metadata"]["namespace"] = namespace
-                    scenario.update(with_copy_secret(scenario))
+                self.compose.start(self, scenarios, stack)
             run = stack.enter_context(
                 open_world(scenarios, self.target, self.console, open_page=self.open_page, keep=self.keep)
             )
             if self.headers:
                 for scenario in scenarios:
-                    self._supply_headers(scenario, stack)
+                    load_add_on("run --header")(self, scenario, stack)
             yield run
-
-    def _supply_headers(self, scenario: Document, stack: ExitStack) -> None:
-        """Gives the scenario's load a Secret with the headers' values, which `stack` deletes."""
-        from faultlab_cli.runs.run import choose_namespace
-        from faultlab_cli.runs.secrets import with_secrets
-        from faultlab_search.openapi.generator import supply_headers
-
-        target = self.target
-        world = contexts.to_cluster_world(target.world)
-        kube = contexts.connect_existing(world, target.kubeconfig, target.context)
-        namespace = choose_namespace(scenario, target.namespace, kube.namespace)
-        request = replace(self.request, secrets=())
-        request = stack.enter_context(supply_headers(kube, namespace, self.headers, request))
-        scenario.update(with_secrets(scenario, request.secrets, gets_locustfile=True))

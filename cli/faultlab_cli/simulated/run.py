@@ -20,7 +20,7 @@ from faultlab_cli.cluster.kube import Document
 from faultlab_cli.doctor.namespaces import find_obstacle
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.outputs import check_folder
-from faultlab_cli.namespaces import DEFAULT_NAMESPACE
+from faultlab_cli.options import DEFAULT_NAMESPACE
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.artifacts import choose_default_folder, read_verdict
 from faultlab_cli.runs.event_log import EventLog

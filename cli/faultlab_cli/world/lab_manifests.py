@@ -11,7 +11,7 @@ from typing import Any
 
 from faultlab import __version__
 from faultlab_cli.bundled.library import SCENARIOS
-from faultlab_cli.namespaces import DEFAULT_NAMESPACE
+from faultlab_cli.options import DEFAULT_NAMESPACE
 from faultlab_kube.crds import find_crd_folder
 
 Document = dict[str, Any]

@@ -8,8 +8,10 @@ from pathlib import Path
 
 import msgspec
 
+import faultlab
+
 _TEXTS = Path(__file__).with_name("texts")
-_PACKAGES = Path(__file__).parents[3]
+_PACKAGES = Path(faultlab.__file__).parents[1]
 
 
 class Function(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

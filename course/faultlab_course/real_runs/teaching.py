@@ -1,6 +1,6 @@
 """What a kind of system adds when the course shows one of its real runs.
 
-A system that adds something has a module `course` in its folder, with `TEACHING`. Only the process that
+A system that adds something has a module in `systems`, with `TEACHING`. Only the process that
 builds a lesson imports it. Times are nanoseconds on the history's clock.
 """
 
@@ -110,8 +110,8 @@ class Teaching(NamedTuple):
 
 
 def load_teaching(system: System[Any]) -> Teaching:
-    """Imports the `TEACHING` of the system's folder. Returns one that adds nothing if the folder has none."""
-    name = f"{system.resource.__module__.rpartition('.')[0]}.course"
+    """Imports the `TEACHING` of a system. Returns one that adds nothing if the system has none."""
+    name = f"{__package__}.systems.{system.resource.__module__.split('.')[-2]}"
     if importlib.util.find_spec(name) is None:
         return Teaching()
     teaching: Teaching = importlib.import_module(name).TEACHING

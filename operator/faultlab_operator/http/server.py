@@ -4,7 +4,6 @@ Pages (`http_port`):
 
 - `/`: the lab's page (`web_ui.files`). `/runs`: current and past runs, for people (`index`).
 - `/manual/`: the manual (`manual`).
-- `/learn/`: the sandbox (`player`). Its calls are POST requests too, but change nothing.
 - `/healthz`: the process runs. `/readyz`: it leads and has filled its caches; else 503 with the reason.
 - `/metrics`: the lab in numbers, for Prometheus (`metrics`).
 - `/v1/metrics/...`: the metrics of members and agents, for a Prometheus that cannot reach them (`scraping`).
@@ -13,7 +12,7 @@ Pages (`http_port`):
 - `/v1/...`: live views, runs and their artifacts (`artifacts`).
 - `/v1/lab...`, `/v1/runs/UID/replay`, `.../proofs`, `.../differences`: the lab as browsers watch it
   (`web_ui`).
-- `/v1/course...`: the lessons (`web_ui.lessons`).
+- `/v1/course...`, `/learn/`: the lessons and the sandbox, which the course adds (`faultlab.add_ons`).
 
 Loads (`locust_port`): `load_list` and `locust`. On either, `guard` keeps other sites out, and `access`
 decides what needs the token.
@@ -25,8 +24,7 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from aiohttp import web
 
-from faultlab_course.calls import SANDBOX_CALLS
-from faultlab_course.http.player import Player, bind_calls
+from faultlab.add_ons import load_add_on
 from faultlab_operator.core import WorkQueue
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.http.access import Access
@@ -114,7 +112,6 @@ def build_pages(
             *PageFiles().routes(),
             web.get("/runs", IndexPage(services, store, live, web_ui.masked_scenarios).render),
             *Manual().routes(),
-            *Player("operator", bind_calls(app, SANDBOX_CALLS)).routes(),
             web.get("/healthz", _handle_health_check),
             web.get("/readyz", _make_readiness_handler(ready)),
             web.get("/metrics", _make_metrics_handler(services, ready, web_ui.alarms, queue)),
@@ -123,6 +120,7 @@ def build_pages(
             *web_ui.routes(),
         ]
     )
+    load_add_on("routes")(app, services, store, web_ui.actions)
     return app
 
 

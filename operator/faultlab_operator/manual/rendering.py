@@ -30,7 +30,7 @@ _WHEEL_FOLDERS: Final = {
 }
 """Where a wheel has the repository's folders that are not Python packages."""
 _SOURCE: Final = re.compile(
-    r"[A-Z]+\.md|(benchmarks|chaos|charts|cli|docs|embedded|examples|operator|tests|tools|web|workloads)"
+    r"[A-Z]+\.md|(benchmarks|chaos|charts|cli|course|docs|embedded|examples|operator|search|tests|tools|web|workloads)"
     r"(/(?!(__pycache__|node_modules|results)(/|$))\w[\w.-]*)*",
     re.ASCII,
 )

@@ -40,7 +40,7 @@ from faultlab_operator.report.inline import format_source_hash
 from faultlab_operator.report.resource_usage import render_usage_charts
 from faultlab_operator.report.series import Buckets, bucket_operations, build_role_lanes
 from faultlab_operator.report.service import RequestCharts
-from faultlab_operator.report.templating import render
+from faultlab_operator.report.templating import REPORT_PACKAGE, render
 from faultlab_operator.report.time_axis import Band, Mark, TimeAxis, compute_left_margin
 from faultlab_operator.report.traffic import build_traffic_tables
 from faultlab_operator.runs.record import RunRecord
@@ -123,11 +123,13 @@ def render_report(
     return without_replay if replay is None else render_page("report.html", **values, replay=replay)
 
 
-def render_page(template: str, **values: object) -> str:
+def render_page(template: str, package: str = REPORT_PACKAGE, /, **values: object) -> str:
     """Renders a template that extends `base.html`, with the style and script that all pages of runs have."""
     script = _read_built_asset(SCRIPT)
     policy = f"{POLICY}; script-src {format_source_hash(script)}"
-    return str(render(template, **values, policy=policy, style=_read_built_asset(STYLE), script=script))
+    return str(
+        render(template, package, **values, policy=policy, style=_read_built_asset(STYLE), script=script)
+    )
 
 
 def _drop_repeated_outage(figures: Sequence[Figure]) -> list[Figure]:

@@ -2,17 +2,19 @@
 
 import functools
 
-from jinja2 import Environment, PackageLoader, StrictUndefined
+from jinja2 import ChoiceLoader, Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from faultlab_operator.common import formatting
 
+REPORT_PACKAGE = "faultlab_operator.report"
+
 
 @functools.cache
 def get_environment(package: str) -> Environment:
-    """Returns the cached Jinja environment for a package's `templates`, which escapes every value."""
+    """Returns the cached Jinja environment for a package's `templates`, which may use the report's."""
     jinja = Environment(
-        loader=PackageLoader(package),
+        loader=ChoiceLoader([PackageLoader(package), PackageLoader(REPORT_PACKAGE)]),
         autoescape=True,
         undefined=StrictUndefined,
         trim_blocks=True,
@@ -29,6 +31,6 @@ def get_environment(package: str) -> Environment:
     return jinja
 
 
-def render(template: str, **values: object) -> Markup:
-    """Fills in one of the report's templates."""
-    return Markup(get_environment("faultlab_operator.report").get_template(template).render(values))
+def render(template: str, package: str = REPORT_PACKAGE, /, **values: object) -> Markup:
+    """Fills in one of a package's templates."""
+    return Markup(get_environment(package).get_template(template).render(values))

@@ -453,7 +453,10 @@ class KubernetesEnvironment:
                 size = await hub.fetch_history(
                     self._namespace, name, unmasked, timeout_s=timeout_s, max_bytes=max_bytes
                 )
-            await asyncio.to_thread(masker.store_history, unmasked, path)
+            try:
+                await asyncio.to_thread(masker.store_history, unmasked, path)
+            except OSError as error:
+                raise StorageError.from_os_error(error, "the history could not be kept") from error
         except StorageError as error:
             run.history_refused = str(error)
             return

@@ -31,6 +31,7 @@ def render_report(results: Results) -> str:
     verdict, tone = _VERDICTS[results.exit_code]
     return render_page(
         "search.html",
+        __package__,
         results=results,
         verdict=verdict,
         tone=tone,

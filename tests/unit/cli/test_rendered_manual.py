@@ -15,7 +15,7 @@ from aiohttp.test_utils import TestClient, TestServer
 from yarl import URL
 
 from faultlab_cli.bundled.library import SCENARIOS
-from faultlab_course.cli.learn.web_server import build_manual_application
+from faultlab_cli.docs.server import build_manual_application
 from faultlab_operator.manual import pages
 from faultlab_operator.manual.diagrams import render_diagram
 

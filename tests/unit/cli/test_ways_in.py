@@ -7,7 +7,7 @@ import sys
 import pytest
 from typer.testing import CliRunner
 
-from faultlab_cli.commands.ways_in import WAYS_IN
+from faultlab_cli.commands.welcome import WAYS_IN
 from faultlab_cli.main import COMMANDS, app
 
 from tests.support import ROOT

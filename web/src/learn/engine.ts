@@ -14,7 +14,7 @@ export interface Engine extends EventTarget {
   readonly state: "idle" | "loading" | "ready" | PythonError;
   /** Begins to load, unless it is loading or has loaded. */
   start(): void;
-  /** Makes one of the calls in faultlab/course/calls.py. Rejects with a PythonError. A server has a timeout of its own. */
+  /** Makes one of the calls in faultlab_course/calls.py. Rejects with a PythonError. A server has a timeout of its own. */
   call<T>(name: string, values: object, timeoutMs?: number): Promise<T>;
   /** Ends the call that runs. */
   restart(): void;

@@ -14,7 +14,7 @@ const CHECK = "exercise.check";
 /** Python stops an endless loop by itself. This timeout is for a single call that never returns. */
 const CHECK_TIMEOUT_MS = 90_000;
 
-/** `Exercise` in faultlab/course/exercises/exercise.py. */
+/** `Exercise` in faultlab_course/exercises/exercise.py. */
 export interface Exercise {
   name: string;
   title: string;
@@ -27,7 +27,7 @@ export interface Exercise {
   source: string;
 }
 
-/** `Result` in faultlab/course/exercises/checking.py. */
+/** `Result` in faultlab_course/exercises/checking.py. */
 interface Result {
   outcome: "passed" | "disaster" | "error" | "unwritten";
   message: string;

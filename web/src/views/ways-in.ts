@@ -1,4 +1,4 @@
-/** The three first steps that a newcomer is offered. A test checks that the texts equal those of `faultlab_cli.commands.ways_in`. */
+/** The three first steps that a newcomer is offered. A test checks that the texts equal those of `faultlab_cli.commands.welcome`. */
 
 import { drawLabCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";

@@ -19,7 +19,6 @@ from faultlab.history.operations import CAS_MISMATCH
 from faultlab.masking.manifests import ManifestSecrets
 from faultlab.masking.masker import PLACEHOLDER, Masker, SecretFinder, replace_spans, split_secret
 from faultlab.masking.printed import mask_printed
-from faultlab_operator.errors import StorageError
 
 MIN_CUT_LENGTH: Final = 200
 """The load may have cut a message of this length, also in the middle of a secret."""
@@ -89,7 +88,7 @@ class RunMasker(Masker):
     def store_history(self, unmasked: Path, path: Path) -> None:
         """Moves a history to `path`, and masks its keys, values and messages on the way.
 
-        Raises StorageError.
+        Raises OSError.
         """
         masked = path.with_name(f"{path.name}.masked")
         try:
@@ -102,8 +101,6 @@ class RunMasker(Masker):
                 masked.replace(path)
             else:
                 unmasked.replace(path)
-        except OSError as error:
-            raise StorageError.from_os_error(error, "the history could not be kept") from error
         finally:
             unmasked.unlink(missing_ok=True)
             masked.unlink(missing_ok=True)

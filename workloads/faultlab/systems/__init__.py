@@ -5,7 +5,6 @@ tests and in the manual.
 its `system.py`, and SIMULATION in its `simulation.py`.
 """
 
-from importlib.util import find_spec
 from typing import Final
 
 HOSTED: Final = {
@@ -19,23 +18,3 @@ HOSTED: Final = {
 
 SIMULATED: Final = {"raft": "raft", "shards": "sharding"} | {name: name for name in HOSTED}
 """Maps each name in `faultlab sim` to the package whose module `simulation` has its SIMULATION."""
-
-
-def package_of(system: str) -> str:
-    """Returns the import path of a system's package, normally `faultlab.systems.NAME`.
-
-    Returns `faultlab.NAME` if the package exists only there.
-    """
-    here = f"{__name__}.{system}"
-    earlier = f"faultlab.{system}"
-    # The guides of earlier releases had users put their system directly into `faultlab`.
-    return earlier if not _is_package(here) and _is_package(earlier) else here
-
-
-def _is_package(package: str) -> bool:
-    """Returns whether a package exists.
-
-    A folder without `__init__.py`, such as a leftover cache, does not.
-    """
-    spec = find_spec(package)
-    return spec is not None and spec.origin is not None

@@ -3,7 +3,7 @@
 from importlib import import_module
 
 from faultlab.sim.spec import SimulationSpec
-from faultlab.systems import SIMULATED, package_of
+from faultlab.systems import SIMULATED
 
 
 def simulation_of(system: str) -> SimulationSpec:
@@ -11,5 +11,5 @@ def simulation_of(system: str) -> SimulationSpec:
 
     Raises KeyError if the table `SIMULATED` lacks the system.
     """
-    found: SimulationSpec = import_module(f"{package_of(SIMULATED[system])}.simulation").SIMULATION
+    found: SimulationSpec = import_module(f"faultlab.systems.{SIMULATED[system]}.simulation").SIMULATION
     return found

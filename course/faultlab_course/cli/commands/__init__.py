@@ -1,0 +1,1 @@
+"""The arguments and help of `learn`, `sandbox`, `exercise` and `test`."""

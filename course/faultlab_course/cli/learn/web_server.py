@@ -1,4 +1,4 @@
-"""The local server of `faultlab sandbox`, `faultlab learn --web` and `faultlab docs`.
+"""The local server of `faultlab sandbox` and `faultlab learn --web`.
 
 An exercise runs posted code as the user, so no other web page and no other user may make a call:
 
@@ -11,7 +11,6 @@ An exercise runs posted code as the user, so no other web page and no other user
 import asyncio
 import hmac
 import re
-from pathlib import Path
 from typing import Final
 
 import msgspec
@@ -19,10 +18,10 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from faultlab_course.calls import CALLS, CHECK_CALL
-from faultlab_course.http import engine as course_engine
+from faultlab_course.http import engine
 from faultlab_course.http.player import Player, bind_calls
 from faultlab_operator.http import manual
-from faultlab_operator.http.guard import SAFE_METHODS, add_headers, make_guard_middleware
+from faultlab_operator.http.guard import SAFE_METHODS, add_headers
 
 TOKEN_HEADER: Final = "X-Faultlab-Token"
 _LOOPBACK_HOST: Final = re.compile(r"(127\.0\.0\.1|localhost)(:[0-9]{1,5})?")
@@ -47,14 +46,6 @@ def build_application(token: str) -> web.Application:
     calls = bind_calls(app, CALLS) | {CHECK_CALL: _check_exercise}
     app.add_routes(Player("local", calls).routes())
     app.router.add_get("/{path:.*}", manual.Manual(manual.FOLDER).serve_file)
-    return app
-
-
-def build_manual_application(site: Path | None) -> web.Application:
-    """Returns an application with only the manual: the built site, or pages rendered on request."""
-    # Rendered pages show a checkout's current files, so they need the guard against DNS rebinding.
-    app = web.Application(middlewares=[] if site else [make_guard_middleware(())])
-    app.router.add_get("/{path:.*}", manual.Manual(site).serve_file)
     return app
 
 
@@ -87,7 +78,7 @@ async def _check_exercise(arguments: str) -> bytes:
         return msgspec.json.encode({"error": f"the arguments of {CHECK_CALL} are wrong: {error}"})
     if posted.name not in load_definitions():
         return msgspec.json.encode({"error": f"there is no exercise {posted.name[:60]!r}"})
-    process = await course_engine.start_module(submission.__name__, posted.name)
+    process = await engine.start_module(submission.__name__, posted.name)
     try:
         async with asyncio.timeout(submission.TIMEOUT_S):
             output, _ = await process.communicate(posted.code.encode())
@@ -95,5 +86,5 @@ async def _check_exercise(arguments: str) -> bytes:
     except TimeoutError:
         result = submission.make_timeout_result(submission.TIMEOUT_S)
     finally:
-        await course_engine.kill(process)
+        await engine.kill(process)
     return msgspec.json.encode({"result": result})

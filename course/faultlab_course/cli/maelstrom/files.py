@@ -9,7 +9,7 @@ from faultlab.contract.run import VerdictDocument
 from faultlab.history import write_events
 from faultlab.sim.diagram import Headline
 from faultlab_cli.runs.artifacts import HISTORY_FILE, REPORT_FILE, VERDICT_FILE
-from faultlab_course.cli.maelstrom import report as own_node
+from faultlab_course.cli.maelstrom import report
 from faultlab_course.cli.maelstrom.tables import Tables
 from faultlab_course.maelstrom.formatting import SECOND, excerpt, format_seconds
 from faultlab_course.maelstrom.judge.scene import Scene, build_overview, render_scene
@@ -65,7 +65,7 @@ def write_files(result: JudgedRun, folder: Path) -> None:
             out.write(b"(Earlier lines did not fit into the limit of a log.)\n" * log.truncated)
             out.writelines(log.chunks())
     (folder / DIAGRAM_FILE).write_text(_render_diagram(result), encoding="utf-8")
-    report = own_node.render_report(
+    page = report.render_report(
         verdict,
         proof=result.tables.proof,
         totals=result.tables.totals,
@@ -79,7 +79,7 @@ def write_files(result: JudgedRun, folder: Path) -> None:
         logs=result.log_excerpts,
         command=result.command,
     )
-    (folder / REPORT_FILE).write_text(report, encoding="utf-8")
+    (folder / REPORT_FILE).write_text(page, encoding="utf-8")
 
 
 def _render_diagram(result: JudgedRun) -> str:

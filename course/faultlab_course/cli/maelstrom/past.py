@@ -17,7 +17,7 @@ from faultlab_cli.runs.artifacts import REPORT_FILE, VERDICT_FILE
 from faultlab_cli.terminal.console import PipedConsole
 from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_cli.terminal.escaping import escape_to_one_line
-from faultlab_course.cli.maelstrom import report as own_node
+from faultlab_course.cli.maelstrom import report
 from faultlab_course.cli.maelstrom.document import TONES, WORLD
 
 RESULTS: Final = Path("results")
@@ -134,7 +134,7 @@ def write_list(results_folder: Path) -> Path | None:
     """
     tests = find_past_tests(results_folder)
     rows = [
-        own_node.ListedTest(
+        report.ListedTest(
             Path(test.folder, REPORT_FILE).relative_to(results_folder).as_posix(),
             test.local_time,
             test.verdict,
@@ -151,7 +151,7 @@ def write_list(results_folder: Path) -> Path | None:
     try:
         check_replaceable(results_folder / LIST_FILE)
         (results_folder / LIST_FILE).write_text(
-            own_node.render_list(rows, len(tests) - len(rows)), encoding="utf-8"
+            report.render_list(rows, len(tests) - len(rows)), encoding="utf-8"
         )
     except (OSError, CliError):
         return None

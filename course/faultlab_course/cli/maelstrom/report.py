@@ -37,7 +37,7 @@ class ListedTest(NamedTuple):
 
 def render_list(tests: Sequence[ListedTest], left_out: int) -> str:
     """Renders the page of past tests. `left_out` is the number of earlier tests that it does not list."""
-    return render_page("own_node_tests.html", tests=tests, left_out=left_out)
+    return render_page("own_node_tests.html", __package__, tests=tests, left_out=left_out)
 
 
 def render_report(
@@ -68,6 +68,7 @@ def render_report(
     ]
     return render_page(
         "own_node.html",
+        __package__,
         verdict=verdict,
         lesson=summary,
         warnings=[],

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from faultlab.contract.locks import OVERLAP, STALE_WRITE
 from faultlab.history.operations import Operation
-from faultlab_course.real_runs.systems import locks_leases as course_leases
+from faultlab_course.real_runs.systems import locks_leases
 from faultlab_course.real_runs.systems.locks_pause import (
     CLOCK_MARGIN_NS,
     find_holder_pause,
@@ -141,7 +141,7 @@ TEACHING = Teaching(
     facts=_compute_facts,
     moments=_iter_cues,
     caption=_get_caption,
-    state=course_leases.draw_panels,
+    state=locks_leases.draw_panels,
     names=_get_display_names,
     roles={HOLDER: "client", CLIENTS: "client", GUARD: "storage"},
     covered_events=(OVERLAP, STALE_WRITE),

@@ -5,7 +5,7 @@ from typing import Final
 
 from faultlab.contract.run import RunEvent
 from faultlab.text import format_count
-from faultlab_course.real_runs.systems import postgres_logs as course_logs
+from faultlab_course.real_runs.systems import postgres_logs
 from faultlab_course.real_runs.teaching import Cue, FinishedRun, Teaching
 from faultlab_course.run import Value
 
@@ -92,7 +92,7 @@ def _is_during_kill(run: FinishedRun, event: RunEvent) -> bool:
 TEACHING = Teaching(
     facts=_compute_facts,
     moments=_iter_cues,
-    caption=course_logs.get_caption,
-    state=course_logs.draw_panels,
+    caption=postgres_logs.get_caption,
+    state=postgres_logs.draw_panels,
     covered_events=("RoleChanged",),
 )

@@ -14,7 +14,7 @@ from faultlab.contract.shop import LOCKED, Books, strip_load_prefix
 from faultlab.history.operations import Operation
 from faultlab_course.facts import shop as shop_facts
 from faultlab_course.mechanism import Panel
-from faultlab_course.real_runs.systems import shop_broker as course_broker
+from faultlab_course.real_runs.systems import shop_broker
 from faultlab_course.real_runs.teaching import CLIENTS, Cue, FinishedRun, Teaching
 from faultlab_course.run import Message, Value
 from faultlab_course.texts import format_duration
@@ -26,7 +26,7 @@ _LONG_READ_NS: Final = NS_PER_S
 
 def _compute_facts(run: FinishedRun) -> dict[str, Value]:
     """Returns a lesson's facts about the requests, broker, members' reports, replays and audited books."""
-    facts = shop_facts.compute_request_facts(run.operations, run.fault) | course_broker.compute_facts(run)
+    facts = shop_facts.compute_request_facts(run.operations, run.fault) | shop_broker.compute_facts(run)
     facts |= shop_facts.compute_report_facts(_collect_reports(run)) | shop_facts.compute_replay_facts(
         _collect_model_states(run)
     )
@@ -97,7 +97,7 @@ def _iter_cues(run: FinishedRun) -> Iterator[Cue]:
     for cues in (half_done, missing, slow, blocked):
         yield from islice(cues, 1)
     yield from _narrate_longest_in_doubt(run)
-    yield from course_broker.iter_cues(run)
+    yield from shop_broker.iter_cues(run)
 
 
 def _narrate_half_done(reads: Iterable[Operation]) -> Iterator[Cue]:
@@ -135,9 +135,9 @@ def _narrate_longest_in_doubt(run: FinishedRun) -> Iterator[Cue]:
 
 def _draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
     """Yields the broker's panels at `at_ns` and, if the run has operations, the timeline of its orders."""
-    yield from course_broker.draw_panels(run, at_ns)
+    yield from shop_broker.draw_panels(run, at_ns)
     if run.operations:
-        yield course_broker.draw_orders_timeline(run, _collect_audits(run), at_ns)
+        yield shop_broker.draw_orders_timeline(run, _collect_audits(run), at_ns)
 
 
 def _make_reply_cue(request: Operation, text: str, label: str) -> Cue:
@@ -149,8 +149,8 @@ def _make_reply_cue(request: Operation, text: str, label: str) -> Cue:
 TEACHING = Teaching(
     facts=_compute_facts,
     moments=_iter_cues,
-    caption=course_broker.get_caption,
+    caption=shop_broker.get_caption,
     state=_draw_panels,
-    hidden=course_broker.list_hidden_members,
+    hidden=shop_broker.list_hidden_members,
     covered_events=(*InDoubt.EVENTS, *Resolution.EVENTS),
 )

@@ -6,7 +6,6 @@ from collections.abc import AsyncIterator
 
 from aiohttp import web
 
-from faultlab_course.http.lessons import CourseHandlers
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.web_ui.actions import Actions
 from faultlab_operator.http.web_ui.journal import Journal
@@ -29,16 +28,14 @@ class WebUi:
         self.alarms = self._watcher.alarms
         self._stream = LabStream(self._journal, self._watcher)
         self._replays = ReplayHandlers(store)
-        self._actions = Actions(services)
-        self._lessons = CourseHandlers(services, store, self._actions)
+        self.actions = Actions(services)
 
     def routes(self) -> list[web.RouteDef]:
-        """Returns the routes of the event stream, the replays, the actions and the course."""
+        """Returns the routes of the event stream, the replays and the actions."""
         return [
             *self._stream.routes(),
             *self._replays.routes(),
-            *self._actions.routes(),
-            *self._lessons.routes(),
+            *self.actions.routes(),
         ]
 
     async def watch(self, _app: web.Application) -> AsyncIterator[None]:

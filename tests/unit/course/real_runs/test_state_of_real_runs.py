@@ -26,7 +26,7 @@ from faultlab_course.real_runs.client_panels import ClientPanels
 from faultlab_course.real_runs.schedule import FollowedTransactions
 from faultlab_course.real_runs.statements import iter_statements
 from faultlab_course.real_runs.stored import read_lesson_run
-from faultlab_course.real_runs.systems import shop_broker as course_broker
+from faultlab_course.real_runs.systems import shop_broker
 from faultlab_course.real_runs.teaching import FinishedRun, InjectedFault, load_teaching
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.runs.scenario_spec import read_spec
@@ -433,7 +433,7 @@ def test_the_brokers_own_offsets_are_not_counted_as_missed_events() -> None:
         event(3, "shop-projector-0", "Worked", Work(taken=5, offset=12)),
     ]
     run = FinishedRun({}, (), (), events, None, cast("Any", SimpleNamespace(checks=())))
-    assert course_broker.compute_facts(run)["events_missed"] == 5
+    assert shop_broker.compute_facts(run)["events_missed"] == 5
 
 
 def test_an_unfinished_order_is_drawn_where_it_was_placed_once_the_books_are_read() -> None:
@@ -445,7 +445,7 @@ def test_an_unfinished_order_is_drawn_where_it_was_placed_once_the_books_are_rea
     run = FinishedRun({}, (), history, (), None, cast("Any", verdict), faults)
 
     def lanes(at_ns: int) -> dict[str, list[tuple[float, float]]]:
-        drawn = course_broker.draw_orders_timeline(run, [audit], at_ns).lanes
+        drawn = shop_broker.draw_orders_timeline(run, [audit], at_ns).lanes
         return {lane.name: [(span.start, span.end) for span in lane.spans] for lane in drawn}
 
     assert lanes(4 * S) == {"accepted": [(1, 1), (3, 3)], "broker is down": [(2, 4)]}
@@ -486,7 +486,7 @@ def test_the_brokers_disk_has_the_waiting_messages_that_arrive_after_a_power_fai
         event(8 * S, "shop-shipping-0", "MessagesMissed", OffsetJump(2, next_offset)),
         event(8 * S, "shop-shipping-0", "Worked", Work(taken=8 - lost)),
     ]
-    storage, _ = course_broker.draw_panels(make_power_failure("shop-broker-0", events, lost), 9 * S)
+    storage, _ = shop_broker.draw_panels(make_power_failure("shop-broker-0", events, lost), 9 * S)
     assert [int(text.split()[0]) for text in cells(storage)["shop-broker-0"]] == [lost, on_disk]
 
 

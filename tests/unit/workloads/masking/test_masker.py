@@ -239,7 +239,7 @@ def test_no_pattern_repeats_a_group_possessively() -> None:
     possessive = re.compile(r"(?<![\\(])\)(?:[*+?]|\{[\d,]+\})\+")
     files = [
         file
-        for folder in ("workloads", "operator", "cli", "embedded")
+        for folder in ("workloads", "operator", "cli", "embedded", "course", "search")
         for file in (ROOT / folder).rglob("*.py")
     ]
     assert len(files) > 100

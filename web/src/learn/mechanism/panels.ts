@@ -1,4 +1,4 @@
-/** The state that a step carries, as `faultlab/course/mechanism.py` declares it. */
+/** The state that a step carries, as `faultlab_course/mechanism.py` declares it. */
 
 import type { Arc } from "../../ui/ring.ts";
 

@@ -19,10 +19,11 @@ import pytest_asyncio
 from aiohttp.test_utils import TestClient, TestServer
 from typer.testing import CliRunner
 
+from faultlab_cli.docs import server
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.terminal import browser
-from faultlab_course.cli.learn import submission, web_launcher
+from faultlab_course.cli.learn import submission
 from faultlab_course.cli.learn.web_server import TOKEN_HEADER, build_application
 from faultlab_course.exercises import list_exercises
 from faultlab_operator.http import manual
@@ -151,12 +152,12 @@ def test_the_server_listens_on_loopback_even_if_the_usual_port_is_taken(
 ) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         usual = taken.getsockname()[1]
-        monkeypatch.setattr(web_launcher, "PREFERRED_PORT", usual)
-        with web_launcher.listen(0) as listener:
+        monkeypatch.setattr(server, "PREFERRED_PORT", usual)
+        with server.listen(0) as listener:
             assert listener.getsockname()[0] == "127.0.0.1"
         with pytest.raises(CliError, match="cannot listen"):
-            web_launcher.listen(usual)
-    with web_launcher.listen(0) as listener:
+            server.listen(usual)
+    with server.listen(0) as listener:
         assert listener.getsockname() == ("127.0.0.1", usual)
 
 
@@ -165,7 +166,7 @@ def without_serving(monkeypatch: pytest.MonkeyPatch) -> None:
     def discard(coroutine: Coroutine[Any, Any, None]) -> None:
         coroutine.close()
 
-    monkeypatch.setattr(web_launcher, "PREFERRED_PORT", 0)
+    monkeypatch.setattr(server, "PREFERRED_PORT", 0)
     monkeypatch.setattr(signal, "signal", lambda *_: None)
     monkeypatch.setattr(asyncio, "run", discard)
 

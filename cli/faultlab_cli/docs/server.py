@@ -1,0 +1,54 @@
+"""A web server on loopback, for the manual and for the course."""
+
+import asyncio
+import contextlib
+import os
+import socket
+from pathlib import Path
+from typing import Final
+
+from aiohttp import web
+
+from faultlab_cli.errors import CliError
+from faultlab_operator.http.guard import make_guard_middleware
+from faultlab_operator.http.manual import Manual
+
+LOOPBACK: Final = "127.0.0.1"
+PREFERRED_PORT: Final = 8087
+"""A browser keeps a student's progress for each port separately, so this one is taken if it is free."""
+_SHUTDOWN_TIMEOUT_S: Final = 0.1
+"""How long Ctrl-C waits for a call that is still running."""
+
+
+def build_manual_application(site: Path | None) -> web.Application:
+    """Returns an application with only the manual: the built site, or pages rendered on request."""
+    # Rendered pages show a checkout's current files, so they need the guard against DNS rebinding.
+    app = web.Application(middlewares=[] if site else [make_guard_middleware(())])
+    app.router.add_get("/{path:.*}", Manual(site).serve_file)
+    return app
+
+
+def listen(port: int, *, serves_course: bool = True) -> socket.socket:
+    """Returns a socket that listens on loopback. Raises CliError."""
+    if not port and serves_course:
+        with contextlib.suppress(OSError):
+            return socket.create_server((LOOPBACK, PREFERRED_PORT))
+    try:
+        return socket.create_server((LOOPBACK, port))
+    except OSError as error:
+        reason = os.strerror(error.errno or 0)
+        raise CliError(f"cannot listen on port {port}: {reason}; choose another by --port") from None
+
+
+async def run_application(app: web.Application, listener: socket.socket) -> None:
+    """Serves the application until the task is cancelled."""
+    # The Stop button of an exercise closes its connection, which must end the student's code.
+    runner = web.AppRunner(
+        app, access_log=None, handler_cancellation=True, shutdown_timeout=_SHUTDOWN_TIMEOUT_S
+    )
+    await runner.setup()
+    try:
+        await web.SockSite(runner, listener).start()
+        await asyncio.Event().wait()
+    finally:
+        await runner.cleanup()

@@ -1,0 +1,43 @@
+"""The options of `faultlab run` that repeat a search's findings: `--compose` and `--header`."""
+
+# Imports inside functions are deferred to keep start-up fast.
+
+from collections.abc import Sequence
+from contextlib import ExitStack
+from dataclasses import replace
+
+from faultlab_cli.files.manifest_files import Document
+from faultlab_cli.running.command import RunCommand
+from faultlab_cli.runs.run import choose_namespace
+from faultlab_cli.runs.secrets import with_copy_secret, with_secrets
+from faultlab_cli.world import contexts
+from faultlab_search.compose.project import ComposeOptions
+
+
+class ComposeRun(ComposeOptions):
+    """The Compose project on whose copy `faultlab run` runs its scenarios."""
+
+    def start(self, command: RunCommand, scenarios: Sequence[Document], stack: ExitStack) -> None:
+        """Starts a copy, which `stack` removes, and points the scenarios at it."""
+        from faultlab_search.compose.copy import Copy
+        from faultlab_search.compose.front import find_loaded_port
+
+        copy = Copy(self, command.target, find_loaded_port(scenarios[0]), command.console)
+        copy.print_plan()
+        namespace, _ = stack.enter_context(copy.start(keep=command.keep))
+        for scenario in scenarios:
+            scenario["metadata"]["namespace"] = namespace
+            scenario.update(with_copy_secret(scenario))
+
+
+def supply_run_headers(command: RunCommand, scenario: Document, stack: ExitStack) -> None:
+    """Gives the scenario's load a Secret with the headers' values, which `stack` deletes."""
+    from faultlab_search.openapi.generator import supply_headers
+
+    target = command.target
+    world = contexts.to_cluster_world(target.world)
+    kube = contexts.connect_existing(world, target.kubeconfig, target.context)
+    namespace = choose_namespace(scenario, target.namespace, kube.namespace)
+    request = replace(command.request, secrets=())
+    request = stack.enter_context(supply_headers(kube, namespace, command.headers, request))
+    scenario.update(with_secrets(scenario, request.secrets, gets_locustfile=True))
