@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from faultlab.contract.run import MemberView
-from faultlab.runtime.hosted.protocol import Place, Request
+from faultlab.runtime.hosted.protocol import MemberContext, Request
 from faultlab.systems.locks.critical_section.protocol import Guard, NoState
 from faultlab_operator.core import Key
 from faultlab_operator.systems.locks.status import LocksStatus
@@ -23,7 +23,7 @@ class LockLab(SteppedLab):
 
     def __init__(self) -> None:
         super().__init__()
-        self.guard = Guard(Place("g", {"guard": ("g",)}, Random(1)), NoState(), lambda: 0.0)
+        self.guard = Guard(MemberContext("g", {"guard": ("g",)}, Random(1)), NoState(), lambda: 0.0)
         for index, lock in enumerate(LOCKS):
             self.pod(f"locks-{lock}-holder", f"10.0.1.{index + 1}", "node-0")
             self.agents.marked[f"locks-{lock}-holder"] = int(self.clock.now().timestamp() * 1e9)

@@ -11,7 +11,7 @@ from faultlab.contract.summary import Damage
 from faultlab.contract.web_ui import Hold
 from faultlab.history.events import Event, EventType
 from faultlab.history.operations import pair_events
-from faultlab.runtime.hosted.protocol import Place, Request
+from faultlab.runtime.hosted.protocol import MemberContext, Request
 from faultlab.systems.locks.critical_section.protocol import Guard, NoState
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.locks.checks import check_mutual_exclusion, check_stale_writes_refused
@@ -55,7 +55,7 @@ class Script:
         ]
 
     def events(self, without: str = "") -> list[RunEvent]:
-        guard = Guard(Place("g", {"guard": ("g",)}, Random(1)), NoState(), lambda: self.now_ms / 1000)
+        guard = Guard(MemberContext("g", {"guard": ("g",)}, Random(1)), NoState(), lambda: self.now_ms / 1000)
         events = []
         for at_ms, command, args in sorted(self.commands, key=lambda timed_command: timed_command[0]):
             self.now_ms = at_ms

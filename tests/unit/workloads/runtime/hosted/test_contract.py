@@ -12,7 +12,7 @@ from redis.exceptions import ResponseError
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.runtime.errors import ConfigError
 from faultlab.runtime.hosted.member import HostedMember
-from faultlab.runtime.hosted.protocol import Part, Place
+from faultlab.runtime.hosted.protocol import MemberContext, Part
 from faultlab.runtime.hosted.settings import check_config
 from faultlab.runtime.hosted.signing import Signer
 
@@ -110,6 +110,6 @@ def test_a_protocol_written_for_a_release_keeps_its_own_attributes():
         def clock(self):
             return 7
 
-    old = Old(Place("a", {}, Random(1)), None)
+    old = Old(MemberContext("a", {}, Random(1)), None)
     assert (old.me, old.settings, old.table, old.clock(), old.shows) == ("a", "mine", [], 7, {"keys": 1})
     assert old.ready() == (None, [], [])

@@ -17,7 +17,7 @@ from redis.exceptions import ResponseError
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.runtime.errors import ConfigError
 from faultlab.runtime.hosted.member import HostedMember
-from faultlab.runtime.hosted.protocol import Place, Request
+from faultlab.runtime.hosted.protocol import MemberContext, Request
 from faultlab.runtime.hosted.settings import check_config
 from faultlab.systems.paxos.protocol import DurableState, Promise, Proposer, Refused
 from faultlab.systems.paxos.system import SYSTEM
@@ -154,7 +154,9 @@ def test_the_program_refuses_a_role_that_there_is_not_in_one_line(tmp_path: Path
 
 
 def test_a_late_refusal_does_not_make_a_leader_follow_a_lower_ballot() -> None:
-    proposer = Proposer(Place("q", {"acceptor": ("a", "b", "c")}, random.Random(1)), DurableState((5, "q")))
+    proposer = Proposer(
+        MemberContext("q", {"acceptor": ("a", "b", "c")}, random.Random(1)), DurableState((5, "q"))
+    )
     proposer.step(Request("client", "q", "PROPOSE", (b"x",)))
     for acceptor in "ab":
         proposer.step(Promise(acceptor, "q", (6, "q"), (0, ""), None))

@@ -8,7 +8,7 @@ import pytest
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.locks import LateWrite, Recovery
 from faultlab.contract.locks import Contents, GuardedRegister, LockCounts
-from faultlab.runtime.hosted.protocol import Answer, Event, Place, Request
+from faultlab.runtime.hosted.protocol import Answer, Event, MemberContext, Request
 from faultlab.systems.locks.critical_section import protocol
 from faultlab.systems.locks.critical_section.protocol import Guard, NoState
 
@@ -21,7 +21,7 @@ class Section:
     def __init__(self) -> None:
         self.now = 100.0
         self.guard = Guard(
-            Place("demo-guard", {"guard": ("demo-guard",)}, Random(1)), NoState(), lambda: self.now
+            MemberContext("demo-guard", {"guard": ("demo-guard",)}, Random(1)), NoState(), lambda: self.now
         )
         self.events: list[str] = []
         self.last_event: Event | None = None
