@@ -110,7 +110,6 @@ def list_images(output: OutputOfList = Output.table) -> None:
     """List the known images, and the versions that are installed or cached."""
     from faultlab_cli.world.images import open_resolver
     from faultlab_embedded.images.cache import measure_size_bytes
-    from faultlab_embedded.images.installed import find_in_wheel
     from faultlab_embedded.images.versions import format_version
 
     programs: list[dict[str, Any]] = []
@@ -123,7 +122,7 @@ def list_images(output: OutputOfList = Output.table) -> None:
                     "sizeBytes": measure_size_bytes(build.directory) if build.cached else None,
                     "directory": str(build.directory),
                 }
-                for build in (*resolver.list_builds(program), *find_in_wheel(program))
+                for build in resolver.list_builds(program)
             ]
             programs.append({"name": program.name, "images": list(program.images), "builds": builds})
         for name, folder in resolver.folders.read().items():

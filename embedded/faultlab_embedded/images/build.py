@@ -6,7 +6,7 @@ from typing import Literal, NamedTuple
 
 from faultlab_embedded.images.versions import Version
 
-Source = Literal["PATH", "conda-forge", "go", "maven", "wheel"]
+Source = Literal["PATH", "conda-forge", "go", "maven"]
 
 Progress = Callable[[str, int, int], None]
 """Receives the current step, the bytes done and their total (0 if unknown). Called from any thread."""
@@ -29,4 +29,4 @@ class Build(NamedTuple):
     @property
     def cached(self) -> bool:
         """Whether the build was fetched or compiled into the image cache, and not installed by the user."""
-        return self.source in ("conda-forge", "go", "maven")
+        return self.source != "PATH"

@@ -69,8 +69,6 @@ class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
     go_modules: dict[Name, str] = {}
     maven: Maven | None = None
     installed_in: tuple[AbsolutePath, ...] = ()
-    wheel: str = ""
-    """`PACKAGE/DIRECTORY` in a wheel that earlier releases depended on."""
     version_command: tuple[str, ...] = ()
     version_pattern: str = _ANY_VERSION
     two_part_versions_since: int | None = None

@@ -1,17 +1,15 @@
 """Finds the builds of a program that the user has installed, and the version that wrote its data."""
 
 import glob
-import importlib.util
 import mmap
 import os
 import re
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
-from faultlab_embedded.images.build import Build, Source
+from faultlab_embedded.images.build import Build
 from faultlab_embedded.images.catalog import Program
 from faultlab_embedded.images.image import STANDARD_PATH
 from faultlab_embedded.images.versions import Version, parse
@@ -22,7 +20,10 @@ _MAX_DATA_DEPTH = 4
 
 
 def find_on_path(program: Program, search_path: str) -> list[Build]:
-    """Returns the builds in the distribution's directories and on the PATH, in that order."""
+    """Returns the builds in the distribution's directories and on the PATH, in that order.
+
+    A build whose version probe fails is left out.
+    """
     directories: list[str] = []
     for pattern in program.installed_in:
         directories += sorted(glob.glob(pattern))
@@ -32,14 +33,12 @@ def find_on_path(program: Program, search_path: str) -> list[Build]:
         for directory in search_path.split(os.pathsep)
         if directory and not directory.endswith("/shims")
     ]
-    if _find_wheel_directories(program):  # The wheel also puts its programs into the environment.
-        directories = [directory for directory in directories if directory != os.path.join(sys.prefix, "bin")]
-    return _probe_builds(program, "PATH", map(Path, directories))
-
-
-def find_in_wheel(program: Program) -> list[Build]:
-    """Returns the program's builds in the Python wheel that its table entry names, if that is installed."""
-    return _probe_builds(program, "wheel", _find_wheel_directories(program))
+    executables = [Path(directory, program.command[0]) for directory in directories]
+    homes = dict.fromkeys(_find_tools_directory(path) for path in executables if os.access(path, os.X_OK))
+    if not program.reports_version:
+        return [Build(program.name, (), "PATH", home) for home in homes]
+    builds = (Build(program.name, _probe_version(program, home), "PATH", home) for home in homes)
+    return [build for build in builds if build.version]
 
 
 def read_data_version(program: Program, volumes: Iterable[str]) -> Version:
@@ -61,27 +60,6 @@ def _glob_volumes(volumes: Iterable[str], patterns: Sequence[str]) -> Iterator[P
     for volume in volumes:
         for pattern in patterns:
             yield from Path(volume).glob(pattern)
-
-
-def _find_wheel_directories(program: Program) -> list[Path]:
-    """Returns the program's directories inside its Python package, or [] if that is not installed."""
-    package, _, directory = program.wheel.partition("/")
-    spec = importlib.util.find_spec(package) if package.isidentifier() else None
-    return [Path(location, directory) for location in spec.submodule_search_locations or ()] if spec else []
-
-
-def _probe_builds(program: Program, source: Source, directories: Iterable[Path]) -> list[Build]:
-    """Returns a build for each distinct installation in the directories, unless its version probe fails."""
-    name = program.command[0]
-    homes = dict.fromkeys(
-        _find_tools_directory(directory / name)
-        for directory in directories
-        if os.access(directory / name, os.X_OK)
-    )
-    if not program.reports_version:
-        return [Build(program.name, (), source, home) for home in homes]
-    builds = (Build(program.name, _probe_version(program, home), source, home) for home in homes)
-    return [build for build in builds if build.version]
 
 
 def _find_tools_directory(executable: Path) -> Path:

@@ -1,7 +1,7 @@
 """Chooses the build that an image name resolves to, and fetches it if necessary.
 
-The order: a build on the PATH that fits the tag, a cached one, conda-forge's, one built with Go, the nearest
-version among all these, a wheel's. A program that conda-forge has in some version is built only on an
+The order: a build on the PATH that fits the tag, a cached one, conda-forge's, one built with Go, and then the
+nearest version among all these. A program that conda-forge has in some version is built only on an
 explicit pull. A build older than the data that it would open is never chosen. The nearest version must be a
 patch release of the tag's, unless the caller accepts `any_version`, as the lab does for its own images.
 
@@ -319,13 +319,8 @@ class Resolver:
             search.problems.append(str(error))
 
     def _conclude(self, search: _Search) -> Resolution:
-        """Returns the resolution for the best build, explaining any substitution.
-
-        Falls back to a build in an installed wheel, and raises ImageError if there is none.
-        """
+        """Returns the resolution for the best build, explaining any substitution. Raises ImageError."""
         program = search.program
-        if search.choose_best() is None:
-            search.builds += installed.find_in_wheel(program)
         build = search.choose_best()
         if build is None:
             raise ImageError(
