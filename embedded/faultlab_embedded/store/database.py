@@ -16,18 +16,7 @@ import msgspec
 
 from faultlab_embedded.store.errors import InternalError
 from faultlab_embedded.store.log import Record
-
-FORMAT = 1
-FIRST_VERSION = 1
-
-_SCHEMA = """
-create table if not exists objects (
-    resource text not null, namespace text not null, name text not null,
-    version integer not null, data blob not null,
-    primary key (resource, namespace, name)
-) without rowid;
-create table if not exists meta (key text primary key, value integer not null) without rowid;
-"""
+from faultlab_embedded.store.upgrade import LaterFormatError, upgrade
 
 
 class Database:
@@ -36,33 +25,24 @@ class Database:
     def __init__(self, path: Path | None) -> None:
         self._path = path
         self._connection: sqlite3.Connection | None = None
-        self.version = FIRST_VERSION
+        self.version = 1
         if path is None:
             return
         path.parent.mkdir(parents=True, exist_ok=True)
         try:
             self._connection = sqlite3.connect(path, isolation_level=None)
-            self.version = self._prepare(self._connection)
+            self._connection.execute("pragma synchronous=normal")
+            upgrade(self._connection)
+            self._connection.execute("pragma journal_mode=wal")
+            self.version = dict(self._connection.execute("select key, value from meta"))["version"]
+        except LaterFormatError as error:
+            self.close()
+            raise InternalError(f"the objects' file {path} cannot be used: {error}") from error
         except sqlite3.DatabaseError as error:
+            self.close()
             raise InternalError(
                 f"the objects' file {path} cannot be used ({error}): remove it to start with an empty world"
             ) from error
-
-    @staticmethod
-    def _prepare(connection: sqlite3.Connection) -> int:
-        """Creates missing tables and returns the stored resource version.
-
-        Raises DatabaseError if the file has another format.
-        """
-        connection.execute("pragma journal_mode=wal")
-        connection.execute("pragma synchronous=normal")
-        connection.executescript(_SCHEMA)
-        meta = dict(connection.execute("select key, value from meta"))
-        if meta.setdefault("format", FORMAT) != FORMAT:
-            raise sqlite3.DatabaseError(f"it has format {meta['format']}, expected {FORMAT}")
-        version = int(meta.setdefault("version", FIRST_VERSION))
-        connection.executemany("insert or ignore into meta values (?, ?)", meta.items())
-        return version
 
     def load(self) -> Iterator[Record]:
         """Yields every stored object, in the order of their versions."""

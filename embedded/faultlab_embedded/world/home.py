@@ -113,7 +113,7 @@ class WorldHome:
         """Creates or adopts the directory, accessible only to its owner.
 
         Raises WorldError if that fails, or if the directory is in use for something else: its `logs` or
-        `state` would be taken for the world's. Homes up to version 0.6.0 have no marker, but a database.
+        `state` would be taken for the world's. A home with a database needs no marker.
         """
         marker = self.path / _MARKER
         try:
@@ -129,6 +129,20 @@ class WorldHome:
         except OSError as error:
             raise WorldError(
                 f"{self.path} cannot hold a world: {error.strerror}; choose a directory of your own"
+            ) from error
+
+    def check_format(self) -> None:
+        """Raises WorldError if a later release has used this home. Changes nothing."""
+        if not os.path.exists(self.database):
+            return
+        from faultlab_embedded.store import upgrade  # Most commands need no SQLite.
+
+        try:
+            upgrade.check_format(self.database)
+        except upgrade.LaterFormatError as error:
+            raise WorldError(
+                f"the world in {self.path} cannot start: {error}. "
+                "Use that release, or set FAULTLAB_HOME to a new or empty directory"
             ) from error
 
     def is_alive(self) -> bool:

@@ -81,6 +81,8 @@ def up(
     if sys.platform != "linux":
         raise NotLinux(sys.platform)
     world_home = WorldHome(home.resolve())
+    if not world_home.is_alive():
+        world_home.check_format()
     with world_home.lock_start_stop(_LOCK_TIMEOUT_S):
         if world_home.is_alive() and (running := _wait_until_ready(world_home, timeout_s)):
             if persist and not running.persist:
