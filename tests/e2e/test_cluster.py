@@ -54,11 +54,11 @@ def test_whoever_has_the_pages_link_cuts_the_leader_off(
 ) -> None:
     leader = _deploy(kind_lab, namespace, tmp_path)
     page, _, token = kind_lab.page_link().partition("#token=")
-    order = {"deed": "cut", "system": f"RaftCluster/{namespace}/kept", "member": leader, "seconds": 3}
+    order = {"action": "cut", "system": f"RaftCluster/{namespace}/kept", "member": leader, "seconds": 3}
     assert f"RaftCluster/{namespace}/kept" in httpx.get(f"{page}v1/lab", timeout=10).text
     assert httpx.get(f"{page}v1/runs", timeout=10).status_code == 403
-    assert httpx.post(f"{page}v1/lab/deeds", json=order, timeout=10).status_code == 403
-    answer = httpx.post(f"{page}v1/lab/deeds", json=order, headers={TOKEN_HEADER: token}, timeout=10)
+    assert httpx.post(f"{page}v1/lab/actions", json=order, timeout=10).status_code == 403
+    answer = httpx.post(f"{page}v1/lab/actions", json=order, headers={TOKEN_HEADER: token}, timeout=10)
     assert answer.status_code == 201, answer.text
     kind, _, name = answer.json()["ids"][0].split("/")
     healed = lambda: kind_lab.holds(kind.lower(), name, "HealVerified", namespace)  # noqa: E731

@@ -52,7 +52,7 @@ def check(name: str, code: str) -> Result:
     It replaces functions of the protocols while it runs, so nothing else may use them in this process then.
     """
     definition = load_definitions()[name]
-    harness_types = [_load_harness_type(class_path) for class_path in definition.worlds]
+    harness_types = [_load_harness_type(class_path) for class_path in definition.harnesses]
     student = None
     try:
         student = Student(code, definition.functions)

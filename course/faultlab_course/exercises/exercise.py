@@ -44,7 +44,7 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     solution_imports: str = ""
     """The imports that only the solution needs."""
     functions: tuple[Function, ...]
-    worlds: tuple[str, ...]
+    harnesses: tuple[str, ...]
     """The harnesses, each as `MODULE.CLASS`."""
 
 

@@ -38,7 +38,7 @@ OPEN_ROUTES: Final = frozenset(
         "GET /assets/{file}",
         "GET /manual/{path}",
         "GET /learn/{file}",
-        "GET /v1/lab/deeds",
+        "GET /v1/lab/actions",
         # Lessons that are simulated or recorded, and the sandbox. These POST requests change nothing.
         "GET /v1/course",
         "GET /v1/course/{name}",

@@ -176,14 +176,14 @@ def test_nothing_of_its_work_is_refused(operator: tuple[Cluster, Operator]) -> N
 
 def test_scenarios_are_run_and_faults_healed_from_the_page(operator: tuple[Cluster, Operator]) -> None:
     cluster, running = operator
-    name, wanted = SCENARIO["metadata"]["name"], {"deed": "run", "scenario": SCENARIO["metadata"]["name"]}
+    name, wanted = SCENARIO["metadata"]["name"], {"action": "run", "scenario": SCENARIO["metadata"]["name"]}
     paths = [f"{OURS}/scenarios/{name}", f"{OURS}/networkpartitions/waiting"]
     running.until(lambda: "serving" in running.log(), "it leads")
     page, _, token = running.link().partition("/#token=")
 
     def do(order: Object) -> int:
         headers = {TOKEN_HEADER: token, "Content-Type": "application/json"}
-        request = urllib.request.Request(f"{page}/v1/lab/deeds", json.dumps(order).encode(), headers)
+        request = urllib.request.Request(f"{page}/v1/lab/actions", json.dumps(order).encode(), headers)
         try:
             with urllib.request.urlopen(request, timeout=20) as answer:
                 return int(answer.status)
@@ -203,7 +203,7 @@ def test_scenarios_are_run_and_faults_healed_from_the_page(operator: tuple[Clust
         first = get(cluster, paths[0])["metadata"]["uid"]
         running.until(run_again, "it makes room for the next")
         assert get(cluster, paths[0])["metadata"]["uid"] != first
-        assert do({"deed": "heal"}) == 201
+        assert do({"action": "heal"}) == 201
         assert "faultlab.dev/heal" in get(cluster, paths[1])["metadata"]["annotations"]
         assert not running.refusals()
     finally:

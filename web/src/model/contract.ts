@@ -296,7 +296,7 @@ export interface Action {
 }
 
 export interface Order {
-  deed: string;
+  action: string;
   scenario?: string;
   system?: string;
   member?: string;

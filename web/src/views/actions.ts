@@ -31,9 +31,9 @@ export class Actions {
 
   /** Fetches the actions and draws their buttons. An older lab has no actions, and gets no buttons. */
   async load(): Promise<void> {
-    const response = await fetch("v1/lab/deeds").catch(() => undefined);
+    const response = await fetch("v1/lab/actions").catch(() => undefined);
     if (!response?.ok) return;
-    this.#actions = ((await response.json()) as { deeds?: Action[] }).deeds ?? [];
+    this.#actions = ((await response.json()) as { actions?: Action[] }).actions ?? [];
     this.root.replaceChildren(
       ...this.#actions.filter((action) => action.on === "scenario" || action.on === "lab").map((action) =>
         el("button", { type: "button", click: () => this.#openForm(action) }, action.title)),
@@ -88,7 +88,7 @@ export class Actions {
   #open(title: string, fill: (form: Form) => (Node | false)[]): void {
     const form = (this.#form = new Form(this.refusal));
     const children = fill(form).filter((child): child is Node => !!child);
-    this.panel.open(title, el("div", { class: "deeds" }, ...children), form.preview, form.status, form.faultStatus, form.yaml, form.copy);
+    this.panel.open(title, el("div", { class: "action-list" }, ...children), form.preview, form.status, form.faultStatus, form.yaml, form.copy);
   }
 
   /** Shows the phase of the fault that was created last, which may be refused or have to wait. */
@@ -166,15 +166,15 @@ class Form {
   }
 
   drawButton(action: Action, order: Partial<Order> | (() => Partial<Order>), title = action.title): HTMLElement {
-    const act = (): void => void this.#send({ ...(typeof order === "function" ? order() : order), deed: action.name });
-    return el("button", { type: "button", class: "deed", disabled: !!this.refusal, click: act }, title);
+    const act = (): void => void this.#send({ ...(typeof order === "function" ? order() : order), action: action.name });
+    return el("button", { type: "button", class: "action-button", disabled: !!this.refusal, click: act }, title);
   }
 
   async #send(order: Order): Promise<void> {
     const preview = this.#previewBox.checked;
     setText(this.status, preview ? "Asking" : "Doing it");
     try {
-      const response = await fetch(addSessionKey("v1/lab/deeds"), {
+      const response = await fetch(addSessionKey("v1/lab/actions"), {
         method: "POST",
         headers: { "Content-Type": "application/json" },
         body: JSON.stringify({ ...order, scenario: this.#scenario, seconds: this.#seconds, preview }),

@@ -29,7 +29,7 @@ export async function showPastRuns(panel: Panel, namespace?: string): Promise<vo
         el("small", {}, `In ${run.namespace}, ${run.startedAt ? new Date(run.startedAt).toLocaleString() : ""}`)),
     );
     panel.open("Past runs", runs.length ? el("ul", { class: "past" }, ...lines) : el("p", {}, "There are none yet."),
-      runs.length > 1 && el("div", { class: "deeds" }, compareButton),
+      runs.length > 1 && el("div", { class: "action-list" }, compareButton),
       el("p", { class: "links" }, el("a", { href: "runs" }, "All runs with their files")));
   } catch (error) {
     panel.open("Past runs", el("p", {}, `They cannot be listed: ${(error as Error).message}`));

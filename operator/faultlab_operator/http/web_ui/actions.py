@@ -57,8 +57,11 @@ class Actions:
         self._fault_actions = {ui_action.name: (kind, ui_action) for kind, ui_action in _list_fault_actions()}
 
     def routes(self) -> list[web.RouteDef]:
-        """Returns the routes of `/v1/lab/deeds`, where GET lists the actions and POST performs one."""
-        return [web.get("/v1/lab/deeds", self.list_actions), web.post("/v1/lab/deeds", self.perform_action)]
+        """Returns the routes of `/v1/lab/actions`, where GET lists the actions and POST performs one."""
+        return [
+            web.get("/v1/lab/actions", self.list_actions),
+            web.post("/v1/lab/actions", self.perform_action),
+        ]
 
     async def list_actions(self, _request: web.Request) -> web.Response:
         """Serves the available actions: run a library scenario, inject each fault, read, write and heal."""
@@ -98,16 +101,16 @@ class Actions:
 
         Raises 422 for an unknown name.
         """
-        if action_request.deed == HEAL.name:
+        if action_request.action == HEAL.name:
             return await self._heal(action_request)
-        if action_request.deed == RUN.name:
+        if action_request.action == RUN.name:
             return await self._run_library_scenario(action_request)
-        if action_request.deed in (READ.name, WRITE.name):
+        if action_request.action in (READ.name, WRITE.name):
             return await self._read_or_write_key(action_request)
-        if action_request.deed not in self._fault_actions:
+        if action_request.action not in self._fault_actions:
             names = ", ".join((RUN.name, *self._fault_actions, READ.name, WRITE.name, HEAL.name))
             raise web.HTTPUnprocessableEntity(
-                text=f"there is no action {action_request.deed[:50]!r}: write one of {names}\n"
+                text=f"there is no action {action_request.action[:50]!r}: write one of {names}\n"
             )
         manifest = self._build_fault(action_request)
         if not action_request.preview:
@@ -119,7 +122,7 @@ class Actions:
 
         The name gets a random suffix. Raises HTTPUnprocessableEntity for a bad system, target or duration.
         """
-        kind, ui_action = self._fault_actions[action_request.deed]
+        kind, ui_action = self._fault_actions[action_request.action]
         key, obj = self._find_system(action_request)
         target_names = (
             (action_request.member,)
@@ -131,7 +134,7 @@ class Actions:
             required = "member" if ui_action.on == "member" else "source and target, two"
             raise web.HTTPUnprocessableEntity(
                 text=(
-                    f"{action_request.deed} needs {required} of "
+                    f"{action_request.action} needs {required} of "
                     f"{', '.join(members) or 'members that are there'}\n"
                 )
             )
@@ -187,22 +190,22 @@ class Actions:
         if endpoint is None:
             raise web.HTTPUnprocessableEntity(
                 text=(
-                    f"{action_request.deed} needs member of "
+                    f"{action_request.action} needs member of "
                     f"{', '.join(endpoints) or 'members that are there'}\n"
                 )
             )
-        if not action_request.key or (action_request.deed == WRITE.name and action_request.value is None):
+        if not action_request.key or (action_request.action == WRITE.name and action_request.value is None):
             raise web.HTTPUnprocessableEntity(
                 text=(
-                    f"{action_request.deed} needs a "
-                    f"key{' and a value' if action_request.deed == WRITE.name else ''}\n"
+                    f"{action_request.action} needs a "
+                    f"key{' and a value' if action_request.action == WRITE.name else ''}\n"
                 )
             )
         pod = self._services.cache.get("Pod", system.namespace, endpoint.name) or {}
         host = (pod.get("status") or {}).get("podIP") or endpoint.host
         member = MemberAddress(system.namespace, system.name, endpoint.name, host, endpoint.client_port)
         request = KeyRequest(
-            action_request.key, action_request.value if action_request.deed == WRITE.name else None
+            action_request.key, action_request.value if action_request.action == WRITE.name else None
         )
         command = format_command(protocol, member, request)
         if action_request.preview:
@@ -248,7 +251,7 @@ class Actions:
             raise web.HTTPUnprocessableEntity(
                 text=(
                     f"there is no scenario {(action_request.scenario or '')[:60]!r}: "
-                    f"GET v1/lab/deeds lists them\n"
+                    f"GET v1/lab/actions lists them\n"
                 )
             )
         folder = self._services.settings.scenarios_dir

@@ -56,7 +56,7 @@ async def test_the_api_is_not_reached_by_it(api: Any, pages: TestClient[Any, Any
 async def test_other_sites_do_not_reach_it(api: Any, pages: TestClient[Any, Any]) -> None:
     api.node.reachable.add("p")
     for headers in ({"Host": "evil.example"}, {"Origin": "http://evil.example"}):
-        assert (await pages.post("/v1/lab/deeds", headers=headers)).status == 403
+        assert (await pages.post("/v1/lab/actions", headers=headers)).status == 403
         assert (await pages.get("/", headers=headers)).status == 403
 
 

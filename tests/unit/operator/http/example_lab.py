@@ -38,8 +38,8 @@ class ExampleLab:
             web.get(f"{PREFIX}/", self.file), web.get(f"{PREFIX}/assets/{{name}}", self.file),
             web.get(f"{PREFIX}/v1/lab", self.get_replay), web.get(f"{PREFIX}/v1/lab/stream", self.stream),
             web.route("*", f"{PREFIX}/login", self.log_in),
-            web.get(f"{PREFIX}/v1/lab/deeds", self.list_actions),
-            web.post(f"{PREFIX}/v1/lab/deeds", self.perform_action),
+            web.get(f"{PREFIX}/v1/lab/actions", self.list_actions),
+            web.post(f"{PREFIX}/v1/lab/actions", self.perform_action),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/replay", self.get_replay),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/proofs", self.get_proofs),
             web.get(f"{PREFIX}/v1/runs/{{uid}}/differences", self.get_differences),
@@ -121,7 +121,7 @@ class ExampleLab:
             {"name": "cut", "title": "Cut", "on": "edge"},
             {"name": "heal", "title": "Heal faults", "on": "lab"},
         ]
-        return web.json_response({"deeds": actions})
+        return web.json_response({"actions": actions})
 
     async def log_in(self, request: web.Request) -> web.Response:
         if request.method == "GET":

@@ -103,8 +103,8 @@ async def test_a_server_on_another_port_that_gets_the_cookie_can_neither_read_ru
     cookie, key = await log_in(page)
 
     async def act(headers: dict[str, str], session: str) -> int:
-        path = f"/v1/lab/deeds?session={session}"
-        return (await page.post(path, json={"deed": "heal"}, headers=headers)).status
+        path = f"/v1/lab/actions?session={session}"
+        return (await page.post(path, json={"action": "heal"}, headers=headers)).status
 
     assert await act(cookie, key) == 201
     assert await act(cookie | {"Origin": "http://127.0.0.1:1"}, key) == 403

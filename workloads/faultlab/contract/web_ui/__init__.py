@@ -14,7 +14,7 @@ milliseconds since 1970 (UTC). `id` of a system, load or fault is `KIND/NAMESPAC
 - `GET v1/runs/UID/proofs`: `{"proofs": [Proof, ...]}` (`contract/proofs.py`): for each invariant that a past
   run broke, the operations that show it.
 - `GET v1/runs/UID/differences?from=UID`: `Differences`: in which settings a past run differs from another.
-- `GET v1/lab/deeds`: `{"deeds": [Action, ...]}`, all actions. `POST v1/lab/deeds` with an `Order` as
+- `GET v1/lab/actions`: `{"actions": [Action, ...]}`, all actions. `POST v1/lab/actions` with an `Order` as
   JSON does it, and answers `Done` (201). 4xx come with a sentence as plain text.
 
 Without `TOKEN_HEADER`, the lab and its stream have only the lab's own systems, and past runs and actions

@@ -1,4 +1,4 @@
-"""The documents of `v1/lab/deeds`: what can be done from the page."""
+"""The documents of `v1/lab/actions`: what can be done from the page."""
 
 from typing import Literal
 
@@ -22,15 +22,15 @@ class Action(Document, frozen=True):
 
 
 class ActionList(Document, frozen=True):
-    """`GET v1/lab/deeds`."""
+    """`GET v1/lab/actions`."""
 
-    deeds: tuple[Action, ...]
+    actions: tuple[Action, ...]
 
 
 class Order(Document, frozen=True, forbid_unknown_fields=True):
-    """The body of `POST v1/lab/deeds`."""
+    """The body of `POST v1/lab/actions`."""
 
-    deed: str
+    action: str
     """The action's name."""
     scenario: str | None = None
     system: str | None = None
@@ -66,7 +66,7 @@ class Answer(Document, frozen=True):
 
 
 class Done(Document, frozen=True):
-    """The reply to `POST v1/lab/deeds`."""
+    """The reply to `POST v1/lab/actions`."""
 
     yaml: str
     """The equivalent for `kubectl`: manifests to apply, or a command in a comment."""

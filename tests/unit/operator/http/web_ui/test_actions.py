@@ -22,7 +22,7 @@ from tests.support.polling import until
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.http.pages_lab import WITH_TOKEN, Lab, make_lab
 
-PATH = "/v1/lab/deeds"
+PATH = "/v1/lab/actions"
 
 
 class FakeKube:
@@ -94,19 +94,19 @@ async def refusal(page: aiohttp.ClientSession, order: Any, **headers: str) -> tu
     return answer.status, await answer.text()
 
 
-PAUSE = {"deed": "pause", "system": "RaftCluster/lab/demo", "member": "demo-1"}
+PAUSE = {"action": "pause", "system": "RaftCluster/lab/demo", "member": "demo-1"}
 
 
 async def test_each_fault_that_is_offered_is_one_that_its_kind_takes(
     page: aiohttp.ClientSession, kube: FakeKube
 ) -> None:
-    offered = msgspec.json.decode(await (await page.get(PATH)).read(), type=ActionList).deeds
+    offered = msgspec.json.decode(await (await page.get(PATH)).read(), type=ActionList).actions
     faults = [action for action in offered if action.on in ("member", "edge")]
     assert offered[0].about == {"short": "A comment, and more of it."}
     assert len(faults) == sum(len(kind.gestures) for kind in FAULTS.values()) > 0
     for action in faults:
         aim = {"member": "demo-0"} if action.on == "member" else {"source": "demo-0", "target": "demo-1"}
-        reply = await done(page, deed=action.name, system="RaftCluster/lab/demo", seconds=7, **aim)
+        reply = await done(page, action=action.name, system="RaftCluster/lab/demo", seconds=7, **aim)
         made = kube.created[-1]
         parsed = FAULTS[made["kind"]].resource.parse(made)
         assert parsed.spec.duration.ms == 7000
@@ -115,7 +115,7 @@ async def test_each_fault_that_is_offered_is_one_that_its_kind_takes(
 
 
 async def test_an_edge_is_cut_in_its_direction(page: aiohttp.ClientSession, kube: FakeKube) -> None:
-    await done(page, deed="cutEdge", system="RaftCluster/lab/demo", source="demo-1", target="demo-0")
+    await done(page, action="cutEdge", system="RaftCluster/lab/demo", source="demo-1", target="demo-0")
     assert kube.created[0]["spec"]["topology"] == {
         "type": "oneWay", "with": {"members": ["demo-1"]}, "towards": {"members": ["demo-0"]},
     }  # fmt: skip
@@ -140,17 +140,17 @@ async def test_nothing_is_done_for_other_sites_even_with_it(
     ("order", "status", "reply"),
     [
         ([], 400, "not a valid action"),
-        ({"deed": "pause", "shell": "x"}, 400, "shell"),
-        ({"deed": "explode"}, 422, "write one of run"),
+        ({"action": "pause", "shell": "x"}, 400, "shell"),
+        ({"action": "explode"}, 422, "write one of run"),
         ({**PAUSE, "system": "RaftCluster/lab/other"}, 422, "no system"),
         ({**PAUSE, "system": "Secret/lab/demo"}, 422, "no system"),
         ({**PAUSE, "member": "demo-9"}, 422, "member of demo-0, demo-1"),
         ({**PAUSE, "seconds": 0}, 422, "from 1 to 3600"),
-        ({**PAUSE, "deed": "cutEdge", "source": "demo-0", "target": "demo-0"}, 422, "source and target"),
-        ({"deed": "run", "scenario": "../library/short"}, 422, "no scenario"),
-        ({**PAUSE, "deed": "read", "key": "k", "member": "demo-9"}, 422, "member of demo-0"),
-        ({**PAUSE, "deed": "read"}, 422, "needs a key"),
-        ({**PAUSE, "deed": "write", "key": "k"}, 422, "and a value"),
+        ({**PAUSE, "action": "cutEdge", "source": "demo-0", "target": "demo-0"}, 422, "source and target"),
+        ({"action": "run", "scenario": "../library/short"}, 422, "no scenario"),
+        ({**PAUSE, "action": "read", "key": "k", "member": "demo-9"}, 422, "member of demo-0"),
+        ({**PAUSE, "action": "read"}, 422, "needs a key"),
+        ({**PAUSE, "action": "write", "key": "k"}, 422, "and a value"),
     ],
 )
 async def test_what_cannot_be_done_is_refused_with_what_to_write(
@@ -180,8 +180,8 @@ async def test_an_operator_that_has_just_lost_its_lock_is_waited_for(
 
 async def test_a_preview_does_nothing(page: aiohttp.ClientSession, kube: FakeKube) -> None:
     assert "kind: ProcessFault" in (await done(page, **PAUSE, preview=True)).yaml
-    assert (await done(page, deed="run", scenario="short", preview=True)).yaml.startswith("# A comment")
-    read = await done(page, **{**PAUSE, "deed": "read"}, key="k", preview=True)
+    assert (await done(page, action="run", scenario="short", preview=True)).yaml.startswith("# A comment")
+    read = await done(page, **{**PAUSE, "action": "read"}, key="k", preview=True)
     assert read.command == "faultlab connect demo --member demo-1 -n lab GET k"
     assert read.answer is None
     assert not kube.created
@@ -190,14 +190,14 @@ async def test_a_preview_does_nothing(page: aiohttp.ClientSession, kube: FakeKub
 async def test_a_scenario_of_the_library_replaces_its_last_run(
     page: aiohttp.ClientSession, kube: FakeKube, lab: Lab
 ) -> None:
-    assert (await done(page, deed="run", scenario="short")).ids == ("new",)
+    assert (await done(page, action="run", scenario="short")).ids == ("new",)
     assert kube.created[0]["metadata"] == {"name": "short", "namespace": "chaos"}
     run = {"kind": "Scenario", "metadata": {"name": "short", "namespace": "chaos", "resourceVersion": "1"}}
     lab.cache.put({**run, "status": {"phase": "Fault"}})
-    assert (await refusal(page, {"deed": "run", "scenario": "short"}))[0] == 409
+    assert (await refusal(page, {"action": "run", "scenario": "short"}))[0] == 409
     run["metadata"] = {**run["metadata"], "resourceVersion": "2"}  # type: ignore[dict-item]
     lab.cache.put({**run, "spec": {}, "status": {"phase": "Done"}})
-    await done(page, deed="run", scenario="short")
+    await done(page, action="run", scenario="short")
     assert kube.deleted == [("Scenario", "chaos", "short")]
 
 
@@ -208,7 +208,7 @@ async def test_a_scenario_goes_where_the_operator_serves(lab: Lab) -> None:
     pages = await start(lab.services, lab.store, lambda: None)
     headers = WITH_TOKEN
     async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}", headers=headers) as page:
-        await done(page, deed="run", scenario="short")
+        await done(page, action="run", scenario="short")
     await pages.close()
     assert lab.services.kube.created[0]["metadata"]["namespace"] == "served"  # type: ignore[attr-defined]
 
@@ -223,7 +223,7 @@ async def test_only_stores_are_asked_for_keys(page: aiohttp.ClientSession, lab: 
         return found if "locks" in found else {}
 
     assert await until(fetch_keys) == {"demo": True, "locks": False}
-    order = {"deed": "read", "system": "LockComparison/lab/locks", "member": "locks-guard-0", "key": "k"}
+    order = {"action": "read", "system": "LockComparison/lab/locks", "member": "locks-guard-0", "key": "k"}
     assert_mentions((await refusal(page, order))[1], "locks", "no keys")
 
 
@@ -234,7 +234,7 @@ async def test_keys_of_a_store_with_tls_are_refused_with_another_way(
     spec = {"selector": {"matchLabels": {"a": "b"}}, "speaks": "redis", "tls": {"caSecret": {"name": "ca"}}}
     status = {"members": [{"name": "redis-0", "address": "127.0.0.1", "reachable": True}]}
     lab.cache.put({"kind": "ExistingSystem", "metadata": metadata, "spec": spec, "status": status})
-    order = {"deed": "read", "system": "ExistingSystem/lab/mine", "member": "redis-0", "key": "k"}
+    order = {"action": "read", "system": "ExistingSystem/lab/mine", "member": "redis-0", "key": "k"}
     assert "own client" in (await refusal(page, order))[1]
 
 
@@ -251,7 +251,7 @@ async def test_heal_all_asks_it_of_each_fault_that_is_active(
                 "status": {"healedAt": healed},
             }
         )
-    reply = await done(page, deed="heal")
+    reply = await done(page, action="heal")
     assert [patch[:3] for patch in kube.patched] == [("ClockFault", "lab", "stands")]
     assert reply.yaml == "# kubectl annotate clockfault stands -n lab faultlab.dev/heal=now\n"
 
@@ -266,5 +266,5 @@ async def test_healing_leaves_other_faults_alone(
     for namespace in ("a", "b"):
         metadata = {"name": "jump", "namespace": namespace, "uid": namespace, "resourceVersion": "1"}
         lab.cache.put({"kind": "ClockFault", "metadata": metadata, "spec": {}})
-    await done(page, deed="heal", **scope)
+    await done(page, action="heal", **scope)
     assert [patch[1] for patch in kube.patched] == healed

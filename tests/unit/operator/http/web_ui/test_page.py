@@ -64,8 +64,8 @@ async def test_a_failover_is_watched_and_something_is_done_about_it(
         await chromium.send(
             "Input.dispatchMouseEvent", type=kind, x=point[0], y=point[1], button="left", clickCount=1
         )
-    await chromium.until("[...document.querySelectorAll('button.deed')].length === 2")
-    await chromium.run("document.querySelector('button.deed').click()")
+    await chromium.until("[...document.querySelectorAll('button.action-button')].length === 2")
+    await chromium.run("document.querySelector('button.action-button').click()")
     await chromium.until("document.querySelector('.panel pre').innerText === 'kind: Example'")
     assert [(order["source"], order["target"]) for order in lab.orders] == [("demo-0", "demo-1")]
 
@@ -106,7 +106,7 @@ async def test_two_runs_are_chosen_and_compared_on_one_axis(lab: ExampleLab, chr
     await chromium.until("document.querySelectorAll('.past [type=checkbox]').length === 2")
     await chromium.run("document.querySelectorAll('.past [type=checkbox]').forEach(each => each.click())")
     chromium.loaded.clear()
-    await chromium.run("document.querySelector('.panel .deeds button').click()")
+    await chromium.run("document.querySelector('.panel .action-list button').click()")
     await chromium.loaded.wait()
     await chromium.until("document.querySelectorAll('.timeline').length === 2")
     assert await chromium.run("location.search") == "?run=one&with=two"
@@ -140,7 +140,7 @@ async def test_one_namespace_is_chosen_and_only_its_faults_are_healed(
     )
     assert await chromium.run("document.querySelectorAll('.system').length") == 1
     await chromium.run("document.querySelector('.top .tools button').click()")
-    await chromium.run("document.querySelector('button.deed').click()")
+    await chromium.run("document.querySelector('button.action-button').click()")
     await chromium.until("document.querySelector('.panel pre').innerText === 'kind: Example'")
     assert lab.orders[0]["faults"] == [lab.fault["id"].replace(f"/{own}/", "/other/")]
 
