@@ -4,11 +4,10 @@ import itertools
 from collections.abc import Mapping
 from typing import Any
 
-from faultlab_embedded.store.patches.merge import merge
+from faultlab_kube.merge_patch import apply_merge_patch, compute_merge_patch
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, SystemClock
 from faultlab_operator.errors import NotFound
-from faultlab_operator.kube.merge import compute_merge_patch
 
 _versions = itertools.count(1)
 
@@ -35,7 +34,7 @@ class CachedKube:
     ) -> dict[str, Any]:
         known = self.cache.get(kind, namespace, name)
         assert known is not None
-        return self.put(merge(known, patch))
+        return self.put(apply_merge_patch(known, patch))
 
     async def patch_status(
         self, kind: str, namespace: str, name: str, status: Mapping[str, Any], *, uid: str

@@ -21,14 +21,15 @@ from faultlab_cli.cluster.refusals import INSTALL_ADVICE
 from faultlab_cli.cluster.remote import Forwarder, build_api_server
 from faultlab_cli.errors import CliError
 from faultlab_cli.witness.manifests import API_VERSION, Selector
+from faultlab_kube.label_selectors import matches_selector
 from faultlab_kube.objects import get_annotations, get_labels
+from faultlab_kube.quantities import parse_quantity
 from faultlab_kube.remote.client import PodName
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodLocation, get_addresses, locate_container, locate_network
 from faultlab_operator.kube.agent_key import SECRET
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 from faultlab_operator.kube.shared_key import extract_key_text
-from faultlab_operator.quantities import parse_quantity
 
 T = TypeVar("T")
 _TIMEOUT_S: Final = 15.0
@@ -51,7 +52,7 @@ def _meets_other_criteria(pod: Document, selector: Selector) -> bool:
     annotations = get_annotations(pod)
     phases = selector.pod_phase_selectors or ("Pending", "Running")
     return (
-        all(expression.matches(labels) for expression in selector.expression_selectors)
+        matches_selector({"matchExpressions": msgspec.to_builtins(selector.expression_selectors)}, labels)
         and selector.annotation_selectors.items() <= annotations.items()
         and pod.get("status", {}).get("phase") in phases
     )
@@ -128,7 +129,7 @@ class WitnessCluster(ExitStack):
         """Fetches a Kubernetes node's total memory from its status, or returns None if it cannot be read."""
         try:
             node = self._kube.find(self._kube.find_resource("nodes").build_path(None, name)) or {}
-            return parse_quantity(str(node["status"]["capacity"]["memory"]))
+            return float(parse_quantity(str(node["status"]["capacity"]["memory"])))
         except (ApiError, KeyError, ValueError):
             return None
 

@@ -15,11 +15,11 @@ from faultlab_cli.witness.cluster import WitnessCluster, locate
 from faultlab_cli.witness.findings import Z_SCORE, Result, combine_verdicts, confirm_if, judge_share
 from faultlab_cli.witness.kills import ExperimentStart, judge_container_kill
 from faultlab_cli.witness.manifests import Experiment, Spec, Stressor
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.common.containers import get_container_spec, get_container_status
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network.figures import TOLERANCE, TOLERANCE_MS
 from faultlab_operator.faults.pods import PodLocation
-from faultlab_operator.quantities import parse_quantity
 
 _WINDOW_MS: Final = 3000
 """How long a container's state, disk calls and CPU time are watched."""
@@ -69,8 +69,8 @@ class Target:
             get_container_spec(self.pod, self.container).get("resources", {}).get("limits", {}).get(resource)
         )
         try:
-            return math.inf if limit is None else parse_quantity(str(limit))
-        except (KeyError, ValueError) as error:
+            return math.inf if limit is None else float(parse_quantity(str(limit)))
+        except ValueError as error:
             raise AgentError(f"its {resource} limit of {limit} has an unknown unit") from error
 
 

@@ -12,6 +12,7 @@ from faultlab_chaos.contract.traffic import Fetched
 from faultlab_cli.witness.claims import parse_seconds
 from faultlab_cli.witness.findings import Result, combine_verdicts, confirm_if
 from faultlab_cli.witness.http_spec import HttpSpec, Patch, Replace
+from faultlab_kube.merge_patch import apply_merge_patch
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.network.figures import TOLERANCE
 from faultlab_operator.faults.pods import PodLocation, find_reachable_addresses
@@ -142,24 +143,10 @@ def _judge_body(responses: Sequence[Fetched], spec: HttpSpec) -> Result:
         return Result(confirm_if(same), f"the body {'is' if same else 'is not'} the replacement")
     with suppress(ValueError, RecursionError):
         patch = json.loads(spec.patch.body.value)
-        patched = all(_has_patch(json.loads(response.body), patch) for response in responses)
+        bodies = (json.loads(response.body) for response in responses)
+        patched = all(apply_merge_patch(body, patch) == body for body in bodies)
         return Result(confirm_if(patched), f"the body {'has' if patched else 'lacks'} the patch")
     return Result("inconclusive", "the body or the patch is not JSON")
-
-
-def _has_patch(value: Any, patch: Any) -> bool:
-    """Returns whether applying this merge patch (RFC 7396) to the value would change nothing."""
-    if not isinstance(patch, dict):
-        return bool(value == patch)
-    if not isinstance(value, dict):
-        return False
-    for name, inner in patch.items():
-        if inner is None:  # The patch removes this field.
-            if name in value:
-                return False
-        elif name not in value or not _has_patch(value[name], inner):
-            return False
-    return True
 
 
 def _list_header_values(response: Fetched, name: str) -> list[str]:

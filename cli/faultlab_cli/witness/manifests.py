@@ -60,13 +60,6 @@ class Expression(_ManifestStruct, frozen=True):
     operator: Literal["In", "NotIn", "Exists", "DoesNotExist"]
     values: tuple[str, ...] = ()
 
-    def matches(self, labels: dict[str, str]) -> bool:
-        """Returns whether the labels satisfy this In, NotIn, Exists or DoesNotExist requirement."""
-        is_present = (
-            labels.get(self.key) in self.values if self.operator.endswith("In") else self.key in labels
-        )
-        return is_present == (self.operator in ("In", "Exists"))
-
 
 class Selector(_ManifestStruct, frozen=True):
     namespaces: tuple[str, ...] = ()

@@ -20,8 +20,8 @@ from faultlab_embedded.apiserver.formats import (
 from faultlab_embedded.schema.builtin import get_schema
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import BadRequest, PatchFailed, UnsupportedMediaType
-from faultlab_embedded.store.patches.merge import merge
 from faultlab_embedded.store.patches.strategic import strategic_merge
+from faultlab_kube.merge_patch import apply_merge_patch
 
 JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"
@@ -50,7 +50,7 @@ async def read_patch(request: web.Request, resource: Resource) -> Change:
         return parse_json_patch(raw)
     if media == MERGE_PATCH:
         patch = _read_object(raw, "error decoding patch: ")
-        return lambda obj: _require_object(merge(obj, patch))
+        return lambda obj: _require_object(apply_merge_patch(obj, patch))
     if media == STRATEGIC_MERGE_PATCH and not resource.custom:
         patch = _read_object(raw, "")
         schema = get_schema(resource.group, resource.storage_version, resource.kind)

@@ -18,7 +18,7 @@ from faultlab_embedded.controllers.runtime import (
     map_to_self,
 )
 from faultlab_embedded.store.registry import Registry
-from faultlab_embedded.store.selectors import compile_label_selector
+from faultlab_kube.label_selectors import matches_selector
 from faultlab_kube.objects import get_labels
 
 Object = Mapping[str, Any]
@@ -32,14 +32,14 @@ def adopt_and_release(
     `is_own_name` says whether the owner could have created an object of that name. Objects that are being
     deleted are left unchanged.
     """
-    matches = compile_label_selector(owner["spec"].get("selector"))
+    selector = owner["spec"].get("selector")
     uid = owner["metadata"]["uid"]
     for child in registry.list(resource, owner["metadata"]["namespace"]):
         meta = child["metadata"]
         controller = get_controller_of(child)
         if "deletionTimestamp" in meta:
             continue
-        belongs = matches(meta.get("labels") or {}) and is_own_name(meta["name"])
+        belongs = matches_selector(selector, meta.get("labels") or {}) and is_own_name(meta["name"])
         if controller is None and belongs:
             _set_owner_references(
                 registry,
@@ -75,7 +75,7 @@ def map_to_owner_or_adopters(
         candidates = registry.list(resource, obj["metadata"]["namespace"])
         adopters: list[Key] = []
         for candidate in candidates:
-            if compile_label_selector(candidate["spec"].get("selector"))(labels):
+            if matches_selector(candidate["spec"].get("selector"), labels):
                 adopters += map_to_self(event, candidate)
         return adopters
 

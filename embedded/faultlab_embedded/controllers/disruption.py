@@ -10,7 +10,7 @@ from faultlab_embedded.controllers.deployment import resolve_int_or_percent
 from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of, map_to_self
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
-from faultlab_embedded.store.selectors import compile_label_selector
+from faultlab_kube.label_selectors import matches_selector
 from faultlab_kube.objects import get_labels, get_status
 
 Object = Mapping[str, Any]
@@ -44,11 +44,11 @@ class DisruptionReconciler:
         if found is None:
             return
         obj = found.decode()
-        selects = compile_label_selector(obj["spec"].get("selector"))
+        selector = obj["spec"].get("selector")
         selected = [
             pod
             for pod in self._registry.list("pods", namespace)
-            if selects(get_labels(pod)) and not pods.is_finished(pod)
+            if matches_selector(selector, get_labels(pod)) and not pods.is_finished(pod)
         ]
         healthy = sum(pods.is_ready(pod) for pod in selected)
         expected, desired = self._count_pods(obj, selected)

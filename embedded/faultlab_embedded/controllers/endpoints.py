@@ -10,7 +10,7 @@ from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.runtime import Key, Source, build_owner_reference, map_to_self
 from faultlab_embedded.kinds.podspec import resolve_service_port
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_labels, get_status
+from faultlab_kube.objects import format_labels, get_labels, get_status
 
 Object = Mapping[str, Any]
 
@@ -35,7 +35,7 @@ class EndpointsReconciler:
         labels = get_labels(pod)
         for service in self._registry.list("services", namespace):
             selector = service["spec"].get("selector") or {}
-            if selector and all(labels.get(key) == value for key, value in selector.items()):
+            if selector and selector.items() <= labels.items():
                 yield (namespace, service["metadata"]["name"])
 
     def reconcile(self, namespace: str, name: str) -> None:
@@ -59,7 +59,7 @@ class EndpointsReconciler:
         """Returns the ready and unready addresses of the Service's pods, grouped by their resolved ports."""
         spec = service["spec"]
         publish_not_ready = bool(spec.get("publishNotReadyAddresses"))
-        selector = ",".join(f"{key}={value}" for key, value in sorted(spec["selector"].items()))
+        selector = format_labels(spec["selector"])
         subsets: dict[str, dict[str, Any]] = {}
         for pod in self._registry.list("pods", service["metadata"]["namespace"], labels=selector):
             address = get_status(pod).get("podIP")

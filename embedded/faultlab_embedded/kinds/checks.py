@@ -7,9 +7,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from faultlab_embedded.store import names
-from faultlab_embedded.store.errors import BadRequest, FieldError
-from faultlab_embedded.store.selectors import compile_label_selector
+from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.strategy import Object
+from faultlab_kube.label_selectors import OPERATORS, list_expressions, matches_selector
 
 _CONFIG_KEY = re.compile(r"[-._a-zA-Z0-9]+")
 _MAX_PORT_NAME_LENGTH = 15
@@ -127,10 +127,10 @@ def check_selector_and_template(spec: Object, kind: str, *, required: bool = Tru
     if not selector.get("matchLabels") and not selector.get("matchExpressions"):
         text = f"empty selector is invalid for {kind}"
         errors.append(FieldError.invalid("spec.selector", selector, text))
-    try:
-        is_matching = compile_label_selector(selector)(labels or {}) or not any(selector.values())
-    except (BadRequest, KeyError) as error:
-        return [*errors, FieldError.invalid("spec.selector", selector, str(error))]
-    if not errors and not is_matching:
+    for _, operator, _ in list_expressions(selector):
+        if operator not in OPERATORS:
+            text = f"{operator!r} is not a valid label selector operator: use {', '.join(OPERATORS)}"
+            errors.append(FieldError.invalid("spec.selector", selector, text))
+    if not errors and not matches_selector(selector, labels or {}):
         errors.append(mismatch)
     return errors

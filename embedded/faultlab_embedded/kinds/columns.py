@@ -14,6 +14,7 @@ from faultlab_embedded.kinds.ages import format_age, format_duration
 from faultlab_embedded.kinds.podcolumns import format_pod_ready, format_pod_restarts, format_pod_status
 from faultlab_embedded.schema.jsonpath import compile_path
 from faultlab_embedded.store.strategy import Object
+from faultlab_kube.label_selectors import format_selector
 from faultlab_kube.objects import get_labels
 
 CellFunction = Callable[[Object], Any]
@@ -110,9 +111,8 @@ def _make_count_cell(path: str) -> CellFunction:
 
 
 def _format_selector(obj: Object) -> str:
-    """Returns the selector's `matchLabels` as "key=value,key=value", or "<none>"."""
-    labels = (obj["spec"].get("selector") or {}).get("matchLabels") or {}
-    return ",".join(f"{key}={value}" for key, value in sorted(labels.items())) or "<none>"
+    """Returns the selector as `kubectl -l` takes it, or "<none>"."""
+    return format_selector(obj["spec"].get("selector") or {}) or "<none>"
 
 
 def _make_container_columns(spec: Callable[[Object], Object]) -> tuple[Column, Column]:
@@ -145,8 +145,7 @@ def _format_service_port(port: Object) -> str:
 
 def _format_service_selector(obj: Object) -> str:
     """Returns a Service's selector as "key=value,key=value", or "<none>"."""
-    pairs = sorted((obj["spec"].get("selector") or {}).items())
-    return ",".join(f"{key}={value}" for key, value in pairs) or "<none>"
+    return format_selector({"matchLabels": obj["spec"].get("selector")}) or "<none>"
 
 
 def _format_endpoints(obj: Object) -> str:

@@ -1,4 +1,4 @@
-"""Parses quantities (`500m`, `256Mi`, `1e3`), and gives the canonical spelling that Kubernetes stores.
+"""The range, precision and canonical spelling of the quantities that Kubernetes stores.
 
 Source: apimachinery `api/resource`. As there, precision finer than a billionth is rounded up.
 """
@@ -9,22 +9,9 @@ import re
 from decimal import ROUND_UP, Decimal
 from typing import Any
 
-_BINARY = {"Ki": 1024, "Mi": 1024**2, "Gi": 1024**3, "Ti": 1024**4, "Pi": 1024**5, "Ei": 1024**6}
-_DECIMAL = {
-    "n": Decimal("1e-9"),
-    "u": Decimal("1e-6"),
-    "m": Decimal("1e-3"),
-    "": Decimal(1),
-    "k": Decimal(10**3),
-    "M": Decimal(10**6),
-    "G": Decimal(10**9),
-    "T": Decimal(10**12),
-    "P": Decimal(10**15),
-    "E": Decimal(10**18),
-}
-_QUANTITY = re.compile(r"([+-]?(?:\d+\.?\d*|\.\d+))(?:([KMGTPE]i)|([numkMGTPE]?)|[eE]([+-]?\d{1,3}))")
+from faultlab_kube.quantities import BINARY_SUFFIXES, DECIMAL_SUFFIXES, parse_quantity
+
 _PRECISION = Decimal("1e-9")
-PATTERN_TEXT = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 
 
 def parse(text: Any) -> Decimal:
@@ -32,16 +19,7 @@ def parse(text: Any) -> Decimal:
 
     Raises ValueError if the text is malformed or the magnitude is 10E or more.
     """
-    match = _QUANTITY.fullmatch(str(text))
-    if match is None:
-        raise ValueError(PATTERN_TEXT)
-    number, binary, decimal, exponent = match.groups()
-    if binary:
-        value = Decimal(number) * _BINARY[binary]
-    elif exponent is not None:
-        value = Decimal(number).scaleb(int(exponent))
-    else:
-        value = Decimal(number) * _DECIMAL[decimal]
+    value = parse_quantity(str(text))
     if abs(value) >= 10**19:  # Beyond int64, and beyond the precision of the rounding below.
         raise ValueError("quantities must be less than 10E")
     return value.quantize(_PRECISION, rounding=ROUND_UP) if value % _PRECISION else value
@@ -53,13 +31,11 @@ def canonicalize(text: Any) -> str:
     Raises ValueError like `parse`.
     """
     value = parse(text)
-    match = _QUANTITY.fullmatch(str(text))
-    assert match is not None
-    if match.group(4) is not None:
+    if re.search("[eE][+-]?[0-9]", str(text)):
         return _format_with_exponent(value)
-    if match.group(2) and value == value.to_integral_value() and abs(value) >= 1024:
+    if str(text).endswith("i") and value == value.to_integral_value() and abs(value) >= 1024:
         whole = int(value)
-        for suffix, size in reversed(_BINARY.items()):
+        for suffix, size in reversed(BINARY_SUFFIXES.items()):
             if whole % size == 0:
                 return f"{whole // size}{suffix}"
         return str(whole)
@@ -70,7 +46,7 @@ def _format_with_suffix(value: Decimal) -> str:
     """Returns the value with the largest decimal suffix that leaves an integer, such as "500m"."""
     if value == 0:
         return "0"
-    for suffix, size in reversed(_DECIMAL.items()):
+    for suffix, size in reversed(DECIMAL_SUFFIXES.items()):
         scaled = value / size
         if scaled == scaled.to_integral_value():
             return f"{int(scaled)}{suffix}"

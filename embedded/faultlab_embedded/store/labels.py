@@ -7,32 +7,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import BadRequest, FieldError
+from faultlab_kube.label_selectors import Requirement
 
 _TOKEN = re.compile(r"\s*(==|!=|[=!(),<>]|[^\s=!(),<>]+|$)")
 _SYMBOLS = frozenset(("==", "!=", "=", "!", "(", ")", ",", "<", ">"))
-_OPERATORS = {
-    "in": "in",
-    "notin": "notin",
-    "=": "in",
-    "==": "in",
-    "!=": "notin",
-    ">": "gt",
-    "<": "lt",
-}
+_OPERATORS = {"in": "In", "notin": "NotIn", "=": "In", "==": "In", "!=": "NotIn", ">": ">", "<": "<"}
 _EXPECTED_OPERATORS = "in, notin, =, ==, !=, gt, lt"
-
-
-@dataclass(frozen=True, slots=True)
-class Requirement:
-    """One term. `operator` is in, notin, exists, doesnotexist, gt or lt."""
-
-    key: str
-    operator: str
-    values: tuple[str, ...] = ()
 
 
 def parse_requirements(selector: str) -> list[Requirement]:
@@ -87,9 +70,9 @@ class _SelectorParser:
             raise _RequirementError(f"found '{key}', expected: identifier")
         _raise_if_any(names.check_qualified_name("<nil>", key))
         if negated:
-            return Requirement(key, "doesnotexist")
+            return Requirement(key, "DoesNotExist")
         if self._peek() in ("", ","):
-            return Requirement(key, "exists")
+            return Requirement(key, "Exists")
         operator = self._take()
         if operator not in _OPERATORS:
             raise _RequirementError(f"found '{operator}', expected: {_EXPECTED_OPERATORS}")

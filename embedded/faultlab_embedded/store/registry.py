@@ -44,9 +44,9 @@ from faultlab_embedded.store.objects import (
     validate_object,
 )
 from faultlab_embedded.store.patches import apply
-from faultlab_embedded.store.patches.merge import merge
 from faultlab_embedded.store.strategy import Object
 from faultlab_embedded.store.watch import Selection, Watcher
+from faultlab_kube.merge_patch import apply_merge_patch
 
 logger = logging.getLogger(__name__)
 
@@ -198,7 +198,9 @@ class Registry:
         write: WriteOptions = DEFAULT_WRITE_OPTIONS,
     ) -> Object:
         """Applies a merge patch (RFC 7386) to an object, or only to its status."""
-        return self.modify(resource, namespace, name, lambda obj: merge(obj, patch), subresource, write)
+        return self.modify(
+            resource, namespace, name, lambda obj: apply_merge_patch(obj, patch), subresource, write
+        )
 
     def modify(
         self,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from faultlab_embedded.store.errors import BadRequest
@@ -24,28 +24,8 @@ def parse_labels(selector: str | None) -> LabelMatch | None:
     """
     if selector is None or not selector.strip():
         return None
-    terms = [
-        _compile_requirement(term.key, term.operator, term.values) for term in parse_requirements(selector)
-    ]
-    return lambda labels: all(term(labels) for term in terms)
-
-
-def compile_label_selector(selector: Mapping[str, Any] | None) -> LabelMatch:
-    """Returns a predicate over labels for a `LabelSelector` object (matchLabels, matchExpressions).
-
-    As in Kubernetes, None matches nothing and an empty selector everything. Raises BadRequest for an unknown
-    operator.
-    """
-    if selector is None:
-        return lambda _: False
-    terms = [
-        _compile_requirement(key, "in", [value]) for key, value in (selector.get("matchLabels") or {}).items()
-    ]
-    for expression in selector.get("matchExpressions") or ():
-        operator = str(expression.get("operator", "")).lower()
-        values = expression.get("values") or []
-        terms.append(_compile_requirement(expression["key"], operator, values))
-    return lambda labels: all(term(labels) for term in terms)
+    requirements = parse_requirements(selector)
+    return lambda labels: all(requirement.matches(labels) for requirement in requirements)
 
 
 def parse_fields(selector: str | None) -> FieldMatch | None:
@@ -104,33 +84,3 @@ def _lookup(obj: Mapping[str, Any], path: str) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     return str(value)
-
-
-def _compile_requirement(key: str, operator: str, values: Sequence[str]) -> LabelMatch:
-    """Returns a function that tests labels against one requirement, or raises BadRequest if unknown."""
-    if operator == "in":
-        return lambda labels: labels.get(key) in values if key in labels else False
-    if operator == "notin":
-        return lambda labels: labels.get(key) not in values if key in labels else True
-    if operator == "exists":
-        return lambda labels: key in labels
-    if operator == "doesnotexist":
-        return lambda labels: key not in labels
-    if operator in ("gt", "lt"):
-        return _compile_comparison(key, operator, int(values[0]))
-    raise BadRequest(
-        f"{operator!r} is not a valid label selector operator: use In, NotIn, Exists, DoesNotExist"
-    )
-
-
-def _compile_comparison(key: str, operator: str, bound: int) -> LabelMatch:
-    """Returns a function that tests whether a label is an integer above ("gt") or below the bound."""
-
-    def matches(labels: Mapping[str, str]) -> bool:
-        try:
-            value = int(labels[key])
-        except (KeyError, ValueError):
-            return False
-        return value > bound if operator == "gt" else value < bound
-
-    return matches

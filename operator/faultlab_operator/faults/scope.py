@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from faultlab.contract.labels import CHAOS, SCENARIO, SYSTEM_KIND, SYSTEM_NAME
+from faultlab_kube.objects import format_labels
 from faultlab_operator.common.containers import (
     find_serving_container,
     find_serving_ports,
@@ -108,11 +109,6 @@ def with_container_choices(
     return replace(scope, pods=locations, containers=choices)
 
 
-def format_selector(labels: Mapping[str, str]) -> str:
-    """Formats the selector for `kubectl -l`."""
-    return ",".join(f"{name}={value}" for name, value in labels.items())
-
-
 def _build_scope(fault: FaultResource, system: Key, members: tuple[str, ...], cache: Cache) -> Scope:
     """Returns the scope of a system's members and load, with pods, roles and labels from the cache."""
     load_pods = _list_load_pods(fault, system, cache)
@@ -187,7 +183,7 @@ def _find_external_members(
 def _require_single_system(systems: Collection[Key], labels: dict[str, str]) -> Key:
     """Returns the only system that the labels matched. Raises NotYet for none, Refusal for several."""
     if not systems:
-        raise NotYet("NothingSelected", f"no pod has the labels {format_selector(labels)}")
+        raise NotYet("NothingSelected", f"no pod has the labels {format_labels(labels)}")
     first, *others = sorted(systems)
     if not others:
         return first
@@ -200,7 +196,7 @@ def _require_single_system(systems: Collection[Key], labels: dict[str, str]) -> 
         advice = f"add a label that only one has, or declare one {EXTERNAL_SYSTEM_KIND} with all these pods"
     raise Refusal(
         "SeveralSystems",
-        f"the labels {format_selector(labels)} match members of several systems ({names}): {advice}",
+        f"the labels {format_labels(labels)} match members of several systems ({names}): {advice}",
     )
 
 

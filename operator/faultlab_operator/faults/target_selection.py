@@ -9,6 +9,7 @@ from dataclasses import replace
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView, find_leader
 from faultlab_chaos.contract.wire import Capabilities, Capability
+from faultlab_kube.objects import format_labels
 from faultlab_operator.common.containers import list_container_names
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError
@@ -21,7 +22,7 @@ from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
 from faultlab_operator.faults.pods import COMPONENT, explain_protection
 from faultlab_operator.faults.resource import BY_SYSTEM, ContainerSpec, FaultResource, FaultStatus
 from faultlab_operator.faults.rounds import compute_next_time
-from faultlab_operator.faults.scope import find_scope, format_selector, with_container_choices
+from faultlab_operator.faults.scope import find_scope, with_container_choices
 from faultlab_operator.faults.state import is_healing, is_wanted
 from faultlab_operator.kube.resources import MANAGED_BY
 from faultlab_operator.services import Services
@@ -227,7 +228,7 @@ async def _refuse_non_members(services: Services, fault: FaultResource) -> None:
         labels = pod["metadata"].get("labels") or {}
         missing = [f"{name}={value}" for name, value in member_labels.items() if labels.get(name) != value]
         if missing:
-            selector_text = format_selector(selector.label_selectors or {})
+            selector_text = format_labels(selector.label_selectors or {})
             raise Refusal(
                 "NotMembers",
                 f"pod {pod['metadata']['name']} has the labels {selector_text} but is not in a system of the "

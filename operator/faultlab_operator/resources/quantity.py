@@ -1,4 +1,4 @@
-"""The types of Kubernetes quantities in manifests. `quantities.py` converts them to numbers."""
+"""The types of Kubernetes quantities in manifests. `faultlab_kube.quantities` converts them to numbers."""
 
 from typing import Annotated, Any, Final
 

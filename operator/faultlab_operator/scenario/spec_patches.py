@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
+from faultlab_kube.merge_patch import apply_merge_patch
 from faultlab_kube.objects import get_annotations
-from faultlab_operator.runs.merge_patch import apply_merge_patch
 from faultlab_operator.scenario.manifests import build_system_manifest, get_own_systems
 from faultlab_operator.scenario.raw.changes import build_workload_patch
 from faultlab_operator.scenario.resource import Scenario, ScenarioSpec, SystemChange

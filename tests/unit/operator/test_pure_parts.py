@@ -9,11 +9,10 @@ from hypothesis import strategies as st
 
 from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
-from faultlab_embedded.store.patches.merge import merge as apply
+from faultlab_kube.merge_patch import apply_merge_patch, compute_merge_patch
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.api import RaftCluster
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.kube.merge import compute_merge_patch
-from faultlab_operator.quantities import parse_quantity
 from faultlab_operator.systems.raft.summary import summarize
 from faultlab_operator.systems.raft.validation import find_spec_problem
 
@@ -34,7 +33,7 @@ objects = st.dictionaries(st.sampled_from("abcd"), documents, max_size=4)
 @settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(objects, objects)
 def test_a_merge_patch_leads_from_one_document_to_the_other(before: Any, after: Any) -> None:
-    assert apply(before, compute_merge_patch(before, after)) == after
+    assert apply_merge_patch(before, compute_merge_patch(before, after)) == after
 
 
 @pytest.mark.slow
@@ -142,7 +141,7 @@ def test_members_are_listed_by_index_not_by_spelling() -> None:
     ],
 )
 def test_quantities_are_understood(text: str, value: float) -> None:
-    assert parse_quantity(text) == pytest.approx(value)
+    assert float(parse_quantity(text)) == value
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.deletion import DeleteOptions
 from faultlab_embedded.store.errors import BadRequest, MethodNotAllowed, TooManyRequests, Unclassified
 from faultlab_embedded.store.registry import Registry
-from faultlab_embedded.store.selectors import compile_label_selector
+from faultlab_kube.label_selectors import matches_selector
 from faultlab_kube.objects import get_phase, get_status
 
 _BUDGETS = "poddisruptionbudgets.policy"
@@ -98,7 +98,7 @@ class PodHandlers:
         budgets = [
             budget
             for budget in self._registry.list(_BUDGETS, meta["namespace"])
-            if compile_label_selector(budget["spec"].get("selector"))(meta.get("labels") or {})
+            if matches_selector(budget["spec"].get("selector"), meta.get("labels") or {})
         ]
         if not budgets:
             return

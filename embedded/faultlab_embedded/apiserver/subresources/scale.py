@@ -21,6 +21,7 @@ from faultlab_embedded.store.errors import (
     Undecodable,
 )
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.label_selectors import format_selector
 
 
 class ScaleHandlers:
@@ -123,14 +124,4 @@ def _set_at_path(obj: Object, path: str, value: int) -> Object:
 
 def _format_selector(value: Any) -> str:
     """Formats a label selector as text. Custom resources already store theirs as text."""
-    if not isinstance(value, dict):
-        return str(value or "")
-    terms = [f"{key}={label_value}" for key, label_value in sorted((value.get("matchLabels") or {}).items())]
-    for expression in value.get("matchExpressions") or ():
-        key = expression["key"]
-        operator = expression["operator"]
-        if operator in ("In", "NotIn"):
-            terms.append(f"{key} {operator.lower()} ({','.join(expression.get('values') or ())})")
-        else:
-            terms.append(key if operator == "Exists" else f"!{key}")
-    return ",".join(terms)
+    return format_selector(value) if isinstance(value, dict) else str(value or "")

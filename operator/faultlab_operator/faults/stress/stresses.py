@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 
 from faultlab_chaos.contract.wire import AnyInjection, StressInjection
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.common.formatting import label_with_containers
 from faultlab_operator.faults.contract import LEASE_MS, Scope, Verb
 from faultlab_operator.faults.errors import Refusal
@@ -10,7 +11,6 @@ from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.roles import choose_containers
 from faultlab_operator.faults.stress.resource import CpuStress, MemoryStress, StressFault
 from faultlab_operator.faults.traced.counters import group_targets_by_node
-from faultlab_operator.quantities import parse_quantity
 
 
 def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
+from faultlab_kube import label_selectors
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.commands import starts_a_server
 from faultlab_operator.common.containers import (
@@ -65,35 +66,13 @@ class ExternalPod(NamedTuple):
 
 def matches_selector(selector: PodSelector, labels: Mapping[str, str]) -> bool:
     """Returns whether the selector matches these labels. An empty selector matches nothing."""
-    if not selector.match_labels.items() <= labels.items():
-        return False
-    for requirement in selector.match_expressions:
-        value = labels.get(requirement.key)
-        result_by_operator = {
-            "In": value in requirement.values,
-            "NotIn": value not in requirement.values,
-            "Exists": value is not None,
-            "DoesNotExist": value is None,
-        }
-        if not result_by_operator[requirement.operator]:
-            return False
-    return bool(selector.match_labels or selector.match_expressions)
+    fields = selector.model_dump(by_alias=True)
+    return any(fields.values()) and label_selectors.matches_selector(fields, labels)
 
 
 def format_selector(selector: PodSelector) -> str:
     """Formats a label selector in the syntax of `kubectl -l`, such as `app=db,tier in (a,b)`."""
-    terms = [f"{key}={value}" for key, value in selector.match_labels.items()]
-    for requirement in selector.match_expressions:
-        value_list = f"({','.join(requirement.values)})"
-        terms.append(
-            {
-                "In": f"{requirement.key} in {value_list}",
-                "NotIn": f"{requirement.key} notin {value_list}",
-                "Exists": requirement.key,
-                "DoesNotExist": f"!{requirement.key}",
-            }[requirement.operator]
-        )
-    return ",".join(terms)
+    return label_selectors.format_selector(selector.model_dump(by_alias=True))
 
 
 def check_namespace(name: str, namespace: Mapping[str, Any] | None) -> None:

@@ -7,6 +7,7 @@ from typing import Final, Literal
 import msgspec
 
 from faultlab.contract.member import PeerAddress, RaftConfig
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.children.common import (
     Object,
     build_child_labels,
@@ -26,7 +27,6 @@ from faultlab_operator.children.members import (
 )
 from faultlab_operator.children.memory_limit import add_memory_limit
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
-from faultlab_operator.quantities import parse_quantity
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 APP: Final = "raft"

@@ -5,6 +5,7 @@ from datetime import datetime
 from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus
+from faultlab_kube.label_selectors import format_selector
 from faultlab_operator.children.status_types import ConditionValue, StatusEvent
 from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition, find_condition
@@ -42,7 +43,7 @@ def build_cluster_status(
 
     The cluster is Ready only if it serves and its membership has settled.
     """
-    selector = ",".join(f"{label}={value}" for label, value in sorted(build_raft_selector(cluster).items()))
+    selector = format_selector({"matchLabels": build_raft_selector(cluster)})
     rolled_out = _compute_rolled_out_condition(
         members, find_condition(cluster.status.conditions, "RolledOut"), now
     )

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab_operator.quantities import parse_quantity
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.resources.containers import Resources
 from faultlab_operator.systems.raft.children import VOLUME_TO_LOG_RATIO, compute_snapshot_log_bytes
 from faultlab_operator.systems.raft.resource import RaftCluster

@@ -7,8 +7,8 @@ import msgspec
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation, NodeSettings, Partitioning, ShardsConfig, StoreSettings
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.children.members import PEER_KEY_FILE
-from faultlab_operator.quantities import parse_quantity
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.spec import (
     DEFAULT_HASH_FUNCTION,

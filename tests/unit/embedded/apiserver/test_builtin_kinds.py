@@ -10,8 +10,8 @@ import pytest
 from faultlab_embedded.schema import quantity
 from faultlab_embedded.store.errors import BadRequest, Invalid
 from faultlab_embedded.store.open import open_registry
-from faultlab_embedded.store.patches.merge import merge
 from faultlab_embedded.store.registry import Registry, WriteOptions
+from faultlab_kube.merge_patch import apply_merge_patch
 
 CONTAINER = {"name": "c", "image": "example/i:1"}
 POD = {"metadata": {"name": "p"}, "spec": {"containers": [CONTAINER]}}
@@ -102,7 +102,7 @@ def test_an_image_without_a_tag_is_always_pulled(registry: Registry) -> None:
 )
 def test_a_pod_that_cannot_run_is_refused(registry: Registry, spec: Any, says: str) -> None:
     with pytest.raises(Invalid) as refused:
-        registry.create("pods", merge(POD, {"spec": spec}))
+        registry.create("pods", apply_merge_patch(POD, {"spec": spec}))
     assert says in refused.value.message
     assert refused.value.message.startswith('Pod "p" is invalid: ')
 
@@ -128,7 +128,7 @@ def test_a_value_of_the_wrong_type_is_refused_as_gos_decoder_would(
     registry: Registry, spec: Any, says: str
 ) -> None:
     with pytest.raises(BadRequest) as refused:
-        registry.create("pods", merge(POD, {"spec": spec}))
+        registry.create("pods", apply_merge_patch(POD, {"spec": spec}))
     assert says in refused.value.message
 
 
@@ -160,11 +160,15 @@ def test_wrong_types_are_400_and_unknown_fields_are_reported(registry: Registry)
     with pytest.raises(BadRequest, match=r"spec.replicas"):
         registry.create("statefulsets.apps", workload(serviceName="w", replicas="three"))
     warnings: list[str] = []
-    made = registry.create("pods", merge(POD, {"spec": {"conatiners": []}}), WriteOptions(warnings=warnings))
+    made = registry.create(
+        "pods", apply_merge_patch(POD, {"spec": {"conatiners": []}}), WriteOptions(warnings=warnings)
+    )
     assert warnings == ['unknown field "spec.conatiners"']
     assert "conatiners" not in made["spec"]
     with pytest.raises(BadRequest, match=r'strict decoding error: unknown field "spec.conatiners"'):
-        registry.create("pods", merge(POD, {"spec": {"conatiners": []}}), WriteOptions(strict=True))
+        registry.create(
+            "pods", apply_merge_patch(POD, {"spec": {"conatiners": []}}), WriteOptions(strict=True)
+        )
 
 
 def test_a_stateful_sets_claims_are_volumes_for_its_pods(registry: Registry) -> None:

@@ -295,10 +295,10 @@ def test_an_old_object_need_not_mend_what_a_new_rule_forbids() -> None:
     ],
 )
 def test_a_crd_that_cannot_be_served_is_refused(change: Any, says: str) -> None:
-    from faultlab_embedded.store.patches.merge import merge
+    from faultlab_kube.merge_patch import apply_merge_patch
 
     with pytest.raises(ApiError, match=says.replace("+", r"\+").replace(".", r"\.")):
-        open_registry(None).create(CRDS, merge(crd({"type": "object"}), change))
+        open_registry(None).create(CRDS, apply_merge_patch(crd({"type": "object"}), change))
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ from typing import Any, get_args
 
 import pytest
 
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.api import API_VERSION, KINDS, Scenario
 from faultlab_operator.faults.partition.resource import TopologyType
-from faultlab_operator.quantities import parse_quantity
 from faultlab_operator.scenario.manifests import build_all_manifests
 
 from tests.support import ROOT

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from faultlab.contract.load import FOLLOW_MEMBERS
-from faultlab_embedded.store.patches.merge import merge
+from faultlab_kube.merge_patch import apply_merge_patch
 from faultlab_operator.api import Scenario
 from faultlab_operator.core import Key
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
@@ -146,7 +146,7 @@ async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     async def patch(kind: str, namespace: str, name: str, fields: Any) -> dict[str, Any]:
         generation = get_workload(made)["metadata"]["generation"] + 1
         return await plain_patch(
-            kind, namespace, name, merge(fields, {"metadata": {"generation": generation}})
+            kind, namespace, name, apply_merge_patch(fields, {"metadata": {"generation": generation}})
         )
 
     plain_patch = made.kube.patch
