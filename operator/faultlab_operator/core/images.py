@@ -11,7 +11,6 @@ from typing import Final
 from faultlab import __version__
 
 DEFAULT_IMAGE: Final = f"faultlab/faultlab:{__version__}"
-PULL_POLICIES: Final = ("IfNotPresent", "Always", "Never")
 
 # The chart's "faultlab.unpublished" matches the same repositories.
 _UNPUBLISHED: Final = re.compile(

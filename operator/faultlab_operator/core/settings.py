@@ -1,66 +1,108 @@
-"""The operator's settings, read from environment variables."""
+"""The operator's settings. pydantic reads them from environment variables, and checks them."""
 
 import os
 import socket
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Self
+from typing import Annotated, Literal, Self
 from uuid import uuid4
 
-from faultlab_operator.core.environment import (
-    read_age_s,
-    read_base_url,
-    read_choice,
-    read_int,
-    read_port,
-    read_size_bytes,
+import durationpy
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    HttpUrl,
+    TypeAdapter,
+    ValidationError,
+    with_config,
 )
-from faultlab_operator.core.images import DEFAULT_IMAGE, PULL_POLICIES, PullPolicies
+
+from faultlab_operator.core.images import DEFAULT_IMAGE, PullPolicies
+from faultlab_operator.errors import BadSetting
+from faultlab_operator.quantities import parse_quantity
 
 _SERVICE_ACCOUNT_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
+def _check_base_url(text: str) -> str:
+    """Returns the URL without a trailing slash. Raises ValueError unless it is an http or https URL."""
+    HttpUrl(text)
+    return text.rstrip("/")
+
+
+# A description says what to write, for the error after a bad value.
+_Port = Annotated[int, Field(ge=1, le=65535, description="a whole number from 1 to 65535")]
+_BaseUrl = Annotated[
+    str,
+    Field(
+        pattern=r"^(?i:https?)://[^\s?#]+$",
+        description="an address such as http://localhost:8080, or nothing",
+    ),
+    AfterValidator(_check_base_url),
+]
+
+
+@with_config(ConfigDict(alias_generator=lambda name: f"FAULTLAB_{name.upper()}"))
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """One operator process' settings."""
+    """One operator process' settings. Unless it has an alias, `some_field` is FAULTLAB_SOME_FIELD."""
 
-    namespace: str = "faultlab-system"
+    namespace: Annotated[str, Field(alias="POD_NAMESPACE")] = "faultlab-system"
     """The namespace of the operator and the agents."""
-    identity: str = field(default_factory=lambda: _build_identity({}))
-    """This process's identity in the leader lock. A restarted container keeps it, so it does not wait for its
-    own lock."""
-    watch_namespaces: tuple[str, ...] = ()
+    pod_name: Annotated[str, Field(alias="POD_NAME")] = field(default_factory=socket.gethostname)
+    pod_uid: Annotated[str, Field(alias="POD_UID")] = field(default_factory=lambda: str(uuid4()))
+    watch_namespaces: Annotated[
+        tuple[str, ...],
+        Field(alias="FAULTLAB_NAMESPACES"),
+        BeforeValidator(lambda text: [name for name in text.split(",") if name]),
+    ] = ()
     """The namespaces whose custom resources are served; empty means all."""
     image: str = DEFAULT_IMAGE
     """The image of member and load pods."""
     image_id: str = ""
     """The id of the image's build, for a tag that is built again. A new id restarts the pods that run it."""
-    image_pull_policy: str = ""
+    image_pull_policy: Annotated[
+        Literal["", "IfNotPresent", "Always", "Never"], Field(description="IfNotPresent, Always or Never")
+    ] = ""
     """When nodes pull `image`; empty leaves it to `PullPolicies`."""
     world: str = "kubernetes"
     """A label for verdicts, set at installation; it does not affect behaviour."""
     data_dir: Path = Path("/data")
-    pages_url: str = ""
+    pages_url: _BaseUrl = ""
     """The URL at which browsers reach `http_port`, without a trailing slash; empty if there is none."""
-    locust_url: str = ""
+    locust_url: _BaseUrl = ""
     """The URL at which browsers reach `locust_port`, in the same form as `pages_url`."""
-    http_port: int = 8080
-    locust_port: int = 8089
-    keep_runs: int = 100
+    http_port: _Port = 8080
+    locust_port: _Port = 8089
+    keep_runs: Annotated[int, Field(ge=1, le=10_000, description="a whole number from 1 to 10000")] = 100
     """The maximum number of finished runs that are kept."""
-    keep_bytes: int = 2 * 1024**3
+    keep_bytes: Annotated[
+        int,
+        Field(ge=2**20, lt=2**63, description="a size of at least 1Mi, such as 2Gi or 500M"),
+        BeforeValidator(lambda text: parse_quantity(text) // 1),
+    ] = 2 * 1024**3
     """The limit on the total size of finished runs."""
-    keep_age_s: float = 30 * 86_400.0
+    keep_age_s: Annotated[
+        float,
+        Field(alias="FAULTLAB_KEEP_AGE", ge=60, description="a time of at least 1m, such as 30d or 720h"),
+        BeforeValidator(lambda text: durationpy.from_str(text).total_seconds()),
+    ] = 30 * 86_400.0
     """How long after its end a run is kept."""
-    debug: bool = False
-    scenarios_dir: Path | None = None
+    scenarios_dir: Annotated[Path | None, Field(alias="FAULTLAB_SCENARIOS")] = None
     """The directory of manifests that the web UI offers to run; None if it offers none."""
-    single_user: bool = False
+    single_user: Annotated[bool, Field(description="true or false")] = False
     """Whether every user of the API server is its administrator.
 
     Faults may then name any namespace, and a run may keep the logs of any of its pods.
     """
+
+    @property
+    def identity(self) -> str:
+        """This process's name in the leader lock. A restarted container keeps it, and so need not wait."""
+        return f"{self.pod_name}_{self.pod_uid}"
 
     @property
     def pull_policies(self) -> PullPolicies:
@@ -76,39 +118,14 @@ class Settings:
 
     @classmethod
     def from_environment(cls, environ: Mapping[str, str] = os.environ) -> Self:
-        """Reads the settings from environment variables. Raises BadSetting.
-
-        The variables are POD_NAMESPACE, FAULTLAB_NAMESPACES, FAULTLAB_IMAGE, FAULTLAB_WORLD,
-        FAULTLAB_DATA_DIR, POD_NAME, POD_UID, FAULTLAB_PAGES_URL, FAULTLAB_LOCUST_URL, FAULTLAB_HTTP_PORT,
-        FAULTLAB_LOCUST_PORT, FAULTLAB_KEEP_RUNS, FAULTLAB_KEEP_BYTES, FAULTLAB_KEEP_AGE, FAULTLAB_SCENARIOS,
-        FAULTLAB_SINGLE_USER, FAULTLAB_IMAGE_ID and FAULTLAB_IMAGE_PULL_POLICY.
-        """
-        namespace = environ.get("POD_NAMESPACE", "")
-        if not namespace and _SERVICE_ACCOUNT_NAMESPACE.exists():
-            namespace = _SERVICE_ACCOUNT_NAMESPACE.read_text().strip()
-        watched = tuple(name for name in environ.get("FAULTLAB_NAMESPACES", "").split(",") if name)
-        return cls(
-            namespace=namespace or "faultlab-system",
-            identity=_build_identity(environ),
-            watch_namespaces=watched,
-            image=environ.get("FAULTLAB_IMAGE") or DEFAULT_IMAGE,
-            image_id=environ.get("FAULTLAB_IMAGE_ID", ""),
-            image_pull_policy=read_choice(environ, "FAULTLAB_IMAGE_PULL_POLICY", PULL_POLICIES),
-            world=environ.get("FAULTLAB_WORLD") or "kubernetes",
-            data_dir=Path(environ.get("FAULTLAB_DATA_DIR") or "/data"),
-            pages_url=read_base_url(environ, "FAULTLAB_PAGES_URL"),
-            locust_url=read_base_url(environ, "FAULTLAB_LOCUST_URL"),
-            http_port=read_port(environ, "FAULTLAB_HTTP_PORT", 8080),
-            locust_port=read_port(environ, "FAULTLAB_LOCUST_PORT", 8089),
-            keep_runs=read_int(environ, "FAULTLAB_KEEP_RUNS", 100, 1, 10_000),
-            keep_bytes=read_size_bytes(environ, "FAULTLAB_KEEP_BYTES", "2Gi", "1Mi"),
-            scenarios_dir=Path(folder) if (folder := environ.get("FAULTLAB_SCENARIOS")) else None,
-            keep_age_s=read_age_s(environ, "FAULTLAB_KEEP_AGE", "30d", "1m"),
-            single_user=environ.get("FAULTLAB_SINGLE_USER") == "true",
-        )
-
-
-def _build_identity(environ: Mapping[str, str]) -> str:
-    """Returns the identity for the leader lock: the pod's name and uid, or a new one outside a pod."""
-    name = environ.get("POD_NAME") or socket.gethostname()
-    return f"{name}_{environ.get('POD_UID') or uuid4()}"
+        """Reads the settings. An empty variable counts as not set. Raises BadSetting."""
+        variables = {name: text for name, text in environ.items() if text}
+        if "POD_NAMESPACE" not in variables and _SERVICE_ACCOUNT_NAMESPACE.exists():
+            variables["POD_NAMESPACE"] = _SERVICE_ACCOUNT_NAMESPACE.read_text().strip()
+        adapter = TypeAdapter(cls)
+        try:
+            return adapter.validate_python(variables)
+        except ValidationError as error:
+            name = str(error.errors()[0]["loc"][0])
+            expected = adapter.json_schema()["properties"][name].get("description", "other text")
+            raise BadSetting(f"{name} is {variables[name]!r}: write {expected}") from error

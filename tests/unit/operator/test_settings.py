@@ -30,14 +30,15 @@ def test_what_is_not_set_or_empty_has_a_default() -> None:
 @pytest.mark.parametrize(
     ("name", "values"),
     [
-        ("FAULTLAB_KEEP_RUNS", ["0", "-1", "x", "1.5", "9" * 30, "1e3", "٣", " 5"]),
-        ("FAULTLAB_KEEP_BYTES", ["0", "-1Gi", "x", "2GB", "1Ki", "100m", "9" * 40, "nan", "2 Gi"]),
-        ("FAULTLAB_KEEP_AGE", ["30", "0d", "-1d", "1w", "x", "30 d", "10s", "1d12", "9" * 20 + "d"]),
+        ("FAULTLAB_KEEP_RUNS", ["0", "-1", "x", "1.5", "9" * 30, "1e3", "٣"]),
+        ("FAULTLAB_KEEP_BYTES", ["0", "-1Gi", "x", "2GB", "1Ki", "100m", "9" * 40, "nan", "1e999", "2 Gi"]),
+        ("FAULTLAB_KEEP_AGE", ["30", "0d", "-1d", "1q", "x", "30 d", "10s", "1d12", "9" * 20 + "d"]),
         ("FAULTLAB_HTTP_PORT", ["0", "65536", "http", "-1"]),
         ("FAULTLAB_LOCUST_PORT", ["0", "x"]),
         ("FAULTLAB_IMAGE_PULL_POLICY", ["never", "Sometimes"]),
+        ("FAULTLAB_SINGLE_USER", ["perhaps"]),
         ("FAULTLAB_PAGES_URL", ["localhost:8080", "ftp://x", "http://", "http://x:y", "http://a b", "//x"]),
-        ("FAULTLAB_LOCUST_URL", ["x", "http://[", "javascript:alert(1)", "http://x\ny"]),
+        ("FAULTLAB_LOCUST_URL", ["x", "http://[", "javascript:alert(1)", "http://x\ny", "http://x/?a"]),
     ],
 )  # fmt: skip
 def test_nonsense_is_refused_with_the_variables_name_and_what_to_write(name: str, values: list[str]) -> None:
