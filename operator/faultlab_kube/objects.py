@@ -26,6 +26,11 @@ def get_phase(obj: Object) -> str | None:
     return get_status(obj).get("phase")
 
 
+def has_ended(pod: Object) -> bool:
+    """Returns whether the pod is over, so that its kubelet will start none of its containers again."""
+    return get_phase(pod) in ("Failed", "Succeeded")
+
+
 def format_labels(labels: Mapping[str, str]) -> str:
     """Formats labels as a selector in the syntax of `kubectl -l`: `app=db,tier=a`."""
     return ",".join(f"{name}={value}" for name, value in labels.items())

@@ -65,8 +65,6 @@ class ChildrenApplier:
         now = self._services.clock.monotonic()
         generations: dict[str, int | None] = {}
         for child in children:
-            if child["kind"] == "StatefulSet":
-                await self._end_rolling_update(child)
             applied = await self._services.kube.apply(self._add_image_id(child))
             if child["kind"] == "StatefulSet":
                 generations[child["metadata"]["name"]] = applied["metadata"].get("generation")
@@ -74,17 +72,6 @@ class ChildrenApplier:
             if pods and child["kind"] == "StatefulSet" and "volumeClaimTemplates" in child["spec"]:
                 await adopt_volumes(self._services.kube, child, pods)
         self._applied[key] = _AppliedChildren(digest, generations, now)
-
-    async def _end_rolling_update(self, child: dict[str, Any]) -> None:
-        """Changes the update strategy of a StatefulSet that 0.6.0 or earlier left to Kubernetes.
-
-        An apply would be refused, because it keeps the `rollingUpdate` that the API server filled in.
-        """
-        key = Key("StatefulSet", child["metadata"]["namespace"], child["metadata"]["name"])
-        stored = self._services.cache.get(*key)
-        if stored is not None and "rollingUpdate" in stored["spec"]["updateStrategy"]:
-            strategy = child["spec"]["updateStrategy"] | {"rollingUpdate": None}
-            await self._services.kube.patch(*key, {"spec": {"updateStrategy": strategy}})
 
     def _add_image_id(self, child: dict[str, Any]) -> dict[str, Any]:
         """Returns the child, with the image's id in the template if it is a StatefulSet of the lab's image.

@@ -5,6 +5,7 @@ No controller of Kubernetes can do that: each of them adds a suffix to its pods'
 
 from typing import Final
 
+from faultlab_kube.objects import has_ended
 from faultlab_operator.children.common import CONFIG_HASH, IMAGE_ID, Object
 from faultlab_operator.children.load_token import build_token_variables, derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
@@ -14,11 +15,6 @@ from faultlab_operator.services import Services
 
 MIN_POD_LIFETIME_S: Final = 5.0
 """An ended pod is kept until it is this old, so that a pod that always fails is not replaced in a loop."""
-
-
-def has_ended(pod: cache.Object) -> bool:
-    """Returns whether the pod is over, so that its kubelet will start none of its containers again."""
-    return (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded")
 
 
 def build_revision(services: Services, config_hash: str) -> dict[str, str]:

@@ -115,7 +115,7 @@ class Client(Model):
 
 
 _DEFAULT_MIX: Final = {"read": 50, "write": 50}
-"""What an empty mix becomes, and what the API server has stored for a missing one up to 0.6.0."""
+"""What the API server makes of an empty mix."""
 
 
 def resolve_weights(workload: str, mix: Mapping[str, int | None]) -> dict[str, int] | None:

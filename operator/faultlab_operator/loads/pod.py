@@ -9,7 +9,6 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import (
     FOLLOW_MEMBERS,
     PROGRESS,
@@ -50,7 +49,6 @@ from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.loads.client import resolve_weights
 from faultlab_operator.loads.locustfile import DEFAULT_KEY
 from faultlab_operator.loads.resource import LoadTest
-from faultlab_operator.loads.standing import is_standing
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile, Tls
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
@@ -217,7 +215,7 @@ def build_load_config(
         shape=convert_shape(load),
         stop=convert_stop(load),
         # A Scenario's warm-up needs an even load, so the load's shape waits until the Scenario ends it.
-        held_back=SCENARIO in load.metadata.labels,
+        held_back=load.metadata.belongs_to_scenario,
         roam=spec.roam,
         fixed_map=bool(spec.fixed_map),
         read_every_member=profile.read_every_member or spec.converge_for is not None,
@@ -258,11 +256,7 @@ def _choose_key_prefix(load: LoadTest, restarts: int) -> str:
     only in the lab's own systems, where it cannot be that of a user's key.
     """
     operations = {name for name, weight in load.spec.weights.items() if weight}
-    if (
-        is_standing(load)
-        and load.spec.system.kind != EXTERNAL_SYSTEM_KIND
-        and operations <= {"read", "write"}
-    ):
+    if load.is_standing and load.spec.system.kind != EXTERNAL_SYSTEM_KIND and operations <= {"read", "write"}:
         return f"{load.metadata.name}-"
     suffix = f"r{restarts}" if restarts else ""
     return f"{load.metadata.uid[:8]}{suffix}-"

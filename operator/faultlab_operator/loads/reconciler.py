@@ -7,16 +7,15 @@ from typing import Any, Final
 import msgspec
 from pydantic import ValidationError
 
-from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import FOLLOW_MEMBERS, LoadOffer, LoadProgress, LoadStatus
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
-from faultlab_kube.objects import get_annotations
+from faultlab_kube.objects import get_annotations, has_ended
 from faultlab_operator.children.apply import ChildrenApplier
 from faultlab_operator.children.common import CONFIG_HASH, Object, compute_digest
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
-from faultlab_operator.children.standing_pod import delete_if_obsolete, has_ended, keep_pod
+from faultlab_operator.children.standing_pod import delete_if_obsolete, keep_pod
 from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.common.readiness import is_pod_ready
@@ -43,7 +42,6 @@ from faultlab_operator.loads.standing import (
     build_progress,
     can_restart,
     describe_passed_limit,
-    is_standing,
     read_progress,
 )
 from faultlab_operator.loads.status import (
@@ -178,7 +176,7 @@ class LoadTestReconciler:
                 reason = error.reason
         if problem:
             # Somebody may still create what is missing, but a Scenario's run must not wait for that.
-            phase = "Failed" if SCENARIO in load.metadata.labels else "Waiting"
+            phase = "Failed" if load.metadata.belongs_to_scenario else "Waiting"
             await self._write_status(load, phase, False, reason, problem)
             return REQUEUE_S
         progress = build_progress(load)
@@ -191,7 +189,7 @@ class LoadTestReconciler:
                 load, "Waiting", False, "ChildRefused", f"the API server refused a child: {error}"
             )
             return REQUEUE_AFTER_REFUSAL_S
-        if is_standing(load):
+        if load.is_standing:
             load.status.restarts = progress.restarts
         load.status.pod = pod["metadata"]["name"]
         await self._write_status(load, "Starting", False, "Starting", "the load's pod is starting")
@@ -254,7 +252,7 @@ class LoadTestReconciler:
         status = services.loads.get_status(key.namespace, key.name)
         load.status.pod = pod["metadata"]["name"]
         progress = read_progress(pod)
-        if progress is not None and is_standing(load):
+        if load.is_standing:
             load.status.restarts = progress.restarts
         if problem := describe_image_problem(load, pod):
             return await self._reconcile_bad_image(load, pod, problem)
@@ -278,7 +276,7 @@ class LoadTestReconciler:
         await self._send_spec_changes(load, status)
         if system is not None:
             await self._send_member_addresses(load, system, status)
-        return await self._report_progress(key, load, pod, status, progress or LoadProgress())
+        return await self._report_progress(key, load, pod, status, progress)
 
     async def _reconcile_bad_image(
         self, load: LoadTest, pod: Mapping[str, Any], problem: str
@@ -304,7 +302,7 @@ class LoadTestReconciler:
         """Applies a standing load's ConfigMap and deletes an outdated pod. Returns whether it deleted one."""
         # The files of a user's own code are checked and applied only for a new pod.
         if load.spec.own_code is None:
-            config, _ = self._build_children(load, system, read_progress(pod) or LoadProgress())
+            config, _ = self._build_children(load, system, read_progress(pod))
             await self._children.apply(key, load.metadata.uid, [config])
         return await delete_if_obsolete(self._services, pod, self._hash_settings(load, system))
 
@@ -314,9 +312,7 @@ class LoadTestReconciler:
         Returns the requeue delay, or None after the end.
         """
         ending = describe_pod_end(pod)
-        # Up to 0.5.0 a load also exited by itself at SIGTERM.
-        has_failed = has_exited_by_itself(pod) and read_progress(pod) is not None
-        if has_failed or not can_restart(load):
+        if has_exited_by_itself(pod) or not can_restart(load):
             await self._report_end(load, POD_ENDED, ending)
             return None
         await self._write_status(load, "Starting", False, "Restarting", f"{ending}, and is started again")
@@ -328,9 +324,9 @@ class LoadTestReconciler:
         phase = load.status.phase
         if phase in ("Finished", "Failed"):
             return
-        if is_standing(load) and phase == "Finishing":
+        if load.is_standing and phase == "Finishing":
             await self._write_status(load, "Finished", False, "Finished", ending)
-        elif is_standing(load) and phase == "Stopped":
+        elif load.is_standing and phase == "Stopped":
             message = advise_rerun(load, f"the load was stopped, and then {ending}")
             await self._write_status(load, phase, False, phase, message)
         else:
@@ -347,8 +343,6 @@ class LoadTestReconciler:
             return wait_s
         self._counters_written_at[key] = now
         load.status.started_at = load.status.started_at or find_start_time(status)
-        if is_standing(load):
-            load.status.restarts = earlier.restarts
         counters = extract_counters(status, earlier)
         # One poll can time out on a busy machine, but the pod's probe has then failed several times.
         is_silent = not self._services.loads.is_reachable(key.namespace, key.name) and not is_pod_ready(pod)
@@ -373,7 +367,7 @@ class LoadTestReconciler:
                 problem.permanent_from is not None and problem.permanent_from <= self._services.clock.now()
             )
             # Somebody may still repair it, but a run must not wait for that.
-            phase = "Failed" if is_permanent and SCENARIO in load.metadata.labels else phase
+            phase = "Failed" if is_permanent and load.metadata.belongs_to_scenario else phase
         await self._write_status(load, phase, False, reason, message)
 
     async def _send_spec_changes(self, load: LoadTest, status: LoadStatus) -> None:

@@ -9,7 +9,7 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS, WorkloadName
 from faultlab_operator.loads.client import CLIENT_RULES, Client, resolve_weights
 from faultlab_operator.loads.locustfile import LOCUSTFILE_RULES, Locustfile
 from faultlab_operator.loads.transactions import TRANSACTION_RULES, Transactions
-from faultlab_operator.resources.base import AGE, Column, Model, Resource, Rule, Status, Text
+from faultlab_operator.resources.base import AGE, Column, Model, RecordingResource, Rule, Status, Text
 from faultlab_operator.resources.containers import SecretName
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.systems.reference import SystemReference, list_history_writing_kinds
@@ -535,7 +535,7 @@ def _freeze_after_start(field: str, *, optional: bool = False) -> Rule:
     )
 
 
-class LoadTest(Resource):
+class LoadTest(RecordingResource):
     """Clients that load a system and record every operation."""
 
     kind_name: ClassVar[str] = "LoadTest"

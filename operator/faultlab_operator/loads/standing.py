@@ -9,34 +9,18 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import PROGRESS, LoadProgress
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.cache import Object
 from faultlab_operator.loads.resource import LoadTest
-from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 POD_GONE: Final = "PodGone"
 POD_ENDED: Final = "PodEnded"
 
 
-def is_standing(load: LoadTest) -> bool:
-    """Returns whether the load records no history and belongs to no Scenario."""
-    return not load.spec.record and SCENARIO not in load.metadata.labels
-
-
 def can_restart(load: LoadTest) -> bool:
     """Returns whether the load may get another pod: it is standing, and has not stopped or failed."""
-    status = load.status
-    if not is_standing(load) or status.phase in ("Stopped", "Finishing", "Finished"):
-        return False
-    if status.restarts is not None:
-        return status.phase != "Failed"
-    # Up to 0.5.0 every load ended with its pod. Its owner may not expect new requests to a real system.
-    if load.spec.system.kind == EXTERNAL_SYSTEM_KIND:
-        return False
-    has_lost_pod = any(condition.reason in (POD_GONE, POD_ENDED) for condition in status.conditions)
-    return status.phase != "Failed" or has_lost_pod
+    return load.is_standing and load.status.phase not in ("Stopped", "Finishing", "Finished", "Failed")
 
 
 def describe_passed_limit(load: LoadTest, now: datetime) -> str | None:
@@ -70,9 +54,9 @@ def build_progress(load: LoadTest) -> LoadProgress:
     )
 
 
-def read_progress(pod: Object) -> LoadProgress | None:
-    """Returns the progress with which the pod was created; None for a pod of 0.5.0 or earlier."""
+def read_progress(pod: Object) -> LoadProgress:
+    """Returns the progress with which the pod was created, or none if it was given none."""
     for variable in pod["spec"]["containers"][0].get("env") or ():
         if variable["name"] == PROGRESS:
             return msgspec.json.decode(variable["value"], type=LoadProgress)
-    return None
+    return LoadProgress()

@@ -4,7 +4,6 @@ import textwrap
 from collections.abc import Mapping
 from typing import Any, Final
 
-from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import LoadProgress, LoadStatus
 from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab_kube.objects import get_status
@@ -141,7 +140,7 @@ def describe_pod_end(pod: Mapping[str, Any]) -> str:
 def advise_rerun(load: LoadTest, message: str) -> str:
     """Returns the message with the command that starts the load afresh, unless a Scenario owns the load."""
     metadata = load.metadata
-    if SCENARIO in metadata.labels:
+    if metadata.belongs_to_scenario:
         return message
     reason = "A load that records a history runs once; to" if load.spec.record else "To"
     command = (

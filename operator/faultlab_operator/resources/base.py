@@ -8,6 +8,8 @@ from pydantic import BaseModel, ConfigDict, Field, GetCoreSchemaHandler, GetJson
 from pydantic.alias_generators import to_camel
 from pydantic_core import core_schema
 
+from faultlab.contract.labels import SCENARIO
+
 GROUP: Final = "faultlab.dev"
 VERSION: Final = "v1alpha1"
 API_VERSION: Final = "faultlab.dev/v1alpha1"
@@ -240,6 +242,11 @@ class Metadata(BaseModel):
     annotations: dict[str, str] = Field(default_factory=dict)
     owner_references: list[Owner] = Field(default_factory=list, exclude=True)
 
+    @property
+    def belongs_to_scenario(self) -> bool:
+        """Whether a Scenario created the object. Unlike the owner, the label stays on an orphan."""
+        return SCENARIO in self.labels
+
 
 class Resource(BaseModel):
     """A whole custom resource: subclasses narrow `spec` and `status`, and say how `kubectl` shows them."""
@@ -266,6 +273,20 @@ class Resource(BaseModel):
         its CRD.
         """
         return cls.model_validate(obj)
+
+
+class RecordingResource(Resource):
+    """A resource whose clients record a history, unless its `spec.record` is false."""
+
+    spec: Any
+
+    @property
+    def is_standing(self) -> bool:
+        """Whether the clients are kept running: they record no history, and belong to no Scenario.
+
+        Any other clients run once, because new ones would write a second history over the first.
+        """
+        return self.spec.record is False and not self.metadata.belongs_to_scenario
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,7 +20,7 @@ def admit_newcomers(partition: NetworkPartition, scope: Scope) -> list[str]:
     status = partition.status
     known = status.present
     newcomers = [name for name in scope.members if name not in known][: MAX_PODS - len(known)]
-    if not (newcomers and known):  # An earlier release did not record the members.
+    if not (newcomers and known):  # Without a record of the members, nobody is known to be new.
         return []
     for newcomer in newcomers:
         unheard = dict(status.unheard)

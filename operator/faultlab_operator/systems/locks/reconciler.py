@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from faultlab_kube.objects import has_ended
 from faultlab_operator.children.apply import follow_pods
 from faultlab_operator.children.common import Object, compute_digest
 from faultlab_operator.children.load_token import derive_token
@@ -13,7 +14,7 @@ from faultlab_operator.children.reconciler import (
     block_on_refusal,
 )
 from faultlab_operator.children.roller import roll_out
-from faultlab_operator.children.standing_pod import delete_if_obsolete, has_ended, keep_pod
+from faultlab_operator.children.standing_pod import delete_if_obsolete, keep_pod
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key, cache

@@ -8,7 +8,7 @@ from faultlab_operator.resources.base import (
     AGE,
     Column,
     Model,
-    Resource,
+    RecordingResource,
     Rule,
     Status,
     StatusName,
@@ -26,7 +26,7 @@ _BACKEND_SETTINGS: Final = (
     "has(b.persistence) ? b.persistence : 'none', has(b.restarts) ? b.restarts : 'atOnce'])",
     "backends.map(b, [has(b.servers) ? b.servers : 0, has(b.members) ? b.members : 0])",
 )
-"""The backends in CEL with their defaults filled in, as earlier releases stored them."""
+"""The backends in CEL with their defaults filled in, so that to write or omit a default is no change."""
 _CLIENT_SETTINGS: Final = ("lease", "clients", "workPerHold", "rest", "holder")
 
 
@@ -303,7 +303,7 @@ class LockComparisonStatus(Status):
     )
 
 
-class LockComparison(Resource):
+class LockComparison(RecordingResource):
     """One critical section, guarded by several locks side by side."""
 
     kind_name: ClassVar[str] = "LockComparison"
@@ -327,9 +327,3 @@ class LockComparison(Resource):
 
     spec: LockComparisonSpec = Field(default_factory=LockComparisonSpec)
     status: LockComparisonStatus = Field(default_factory=LockComparisonStatus)
-
-    @property
-    def is_standing(self) -> bool:
-        """Whether the clients are kept running: they record no history, and belong to no Scenario."""
-        owner_kinds = {owner.kind for owner in self.metadata.owner_references}
-        return self.spec.record is False and "Scenario" not in owner_kinds

@@ -137,7 +137,7 @@ def _accumulate_counts(
         stale_refused=counts.stale_refused,
     )
     if guard is not None and guard.started_at != status.guard_started_at:
-        # The status of an earlier release does not say whether this guard counted its totals.
+        # The guard's start is None if not measured. The totals may then include this guard's counts.
         earlier = totals - current if status.guard_started_at is None else totals
     return totals | (earlier + current), earlier
 

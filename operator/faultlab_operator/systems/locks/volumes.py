@@ -37,7 +37,7 @@ async def prepare_volumes(
         if has_old_pods or await has_leftover_volumes(services.kube, namespace, selector, uid):
             raise Blocked(WAITING_FOR_PREDECESSOR, f"the earlier servers of {name} are still being deleted")
     elif not stateful_set["spec"].get("volumeClaimTemplates"):
-        # An earlier release created it, and Kubernetes cannot add volumes to a StatefulSet.
+        # Kubernetes cannot add volumes to a StatefulSet.
         if not comparison.is_standing:
             return False  # Empty servers would spoil the history.
         await services.kube.delete("StatefulSet", namespace, name, uid=stateful_set["metadata"]["uid"])

@@ -11,7 +11,9 @@ from faultlab.contract.load import TOKEN_DIGEST, may_serve
 from faultlab_embedded.store.errors import Invalid
 from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
-from faultlab_operator.loads.standing import can_restart, read_progress
+from faultlab_operator.loads.standing import read_progress
+from faultlab_operator.resources.base import RecordingResource
+from faultlab_operator.systems.locks.resource import LockComparison
 
 from tests.support.polling import until
 from tests.support.sentences import assert_mentions
@@ -196,47 +198,29 @@ async def test_a_load_that_does_not_answer_is_not_ready(lab: Lab, load: FakeLoad
     assert "operationsPerSecond" not in get_status(lab)
 
 
-def parse_load(
-    kind: str, status: dict[str, Any], labels: dict[str, str] | None = None, **spec: Any
-) -> LoadTest:
-    metadata = {"name": "demo", "uid": "8f1bf8b9-0000", "labels": labels or {}}
+def parse_load(kind: str, **spec: Any) -> LoadTest:
+    metadata = {"name": "demo", "uid": "8f1bf8b9-0000"}
     spec |= {"system": {"kind": kind, "name": "demo"}, "record": False}
-    return LoadTest.parse({"metadata": metadata, "spec": spec, "status": status})
+    return LoadTest.parse({"metadata": metadata, "spec": spec})
 
 
-def fail(reason: str) -> dict[str, Any]:
-    condition = {"type": "Ready", "status": "False", "reason": reason, "message": ""}
-    return {"phase": "Failed", "conditions": [condition | {"lastTransitionTime": "2026-01-01T00:00:00Z"}]}
+@pytest.mark.parametrize("kind", [LoadTest, LockComparison])
+def test_only_clients_without_a_history_and_a_scenario_are_standing(kind: type[RecordingResource]) -> None:
+    def is_standing(labels: dict[str, str], **spec: Any) -> bool:
+        spec["system"] = {"kind": "RaftCluster", "name": "demo"}
+        return kind.parse({"metadata": {"name": "demo", "labels": labels}, "spec": spec}).is_standing
 
-
-@pytest.mark.parametrize(
-    ("kind", "status", "expected"),
-    [
-        ("RaftCluster", {"phase": "Running"}, True),
-        ("RaftCluster", fail("PodGone"), True),
-        ("RaftCluster", fail("PodEnded"), True),
-        ("RaftCluster", fail("Failed"), False),
-        ("RaftCluster", {"phase": "Finished"}, False),
-        ("ExistingSystem", {"phase": "Running"}, False),
-        ("ExistingSystem", fail("PodGone"), False),
-        ("ExistingSystem", {"phase": "Running", "restarts": 0}, True),
-    ],
-)
-def test_a_load_that_ended_under_0_5_0_returns_only_to_the_labs_own_systems(
-    kind: str, status: dict[str, Any], expected: bool
-) -> None:
-    assert can_restart(parse_load(kind, status)) is expected
-
-
-def test_a_scenarios_load_is_never_standing() -> None:
-    assert not can_restart(parse_load("RaftCluster", {"phase": "Running"}, {SCENARIO: "run"}))
+    assert is_standing({}, record=False)
+    assert not is_standing({})
+    assert not is_standing({}, record=True)
+    assert not is_standing({SCENARIO: "run"}, record=False)
 
 
 def test_a_new_pod_repeats_no_order_and_a_plain_load_keeps_a_readable_key() -> None:
     def list_prefixes(load: LoadTest) -> list[str]:
         return [build_load_config(load, (), 1, restarts=restarts).key_prefix for restarts in (0, 1)]
 
-    orders = parse_load("OrderProcessing", {}, mix={"order": 1, "write": 0})
+    orders = parse_load("OrderProcessing", mix={"order": 1, "write": 0})
     assert list_prefixes(orders) == ["8f1bf8b9-", "8f1bf8b9r1-"]
-    assert list_prefixes(parse_load("ExistingSystem", {})) == ["8f1bf8b9-", "8f1bf8b9r1-"]
-    assert list_prefixes(parse_load("ShardedStore", {})) == ["demo-", "demo-"]
+    assert list_prefixes(parse_load("ExistingSystem")) == ["8f1bf8b9-", "8f1bf8b9r1-"]
+    assert list_prefixes(parse_load("ShardedStore")) == ["demo-", "demo-"]
