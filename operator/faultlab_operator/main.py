@@ -1,26 +1,29 @@
-"""The console script `faultlab-operator`: parses the options, and runs one `Operator` until shutdown.
+"""The console script `faultlab-operator`: parses the options, and runs kopf with `handlers.py`.
 
-`process.py` defines the `Operator`, and `watch.py` describes how a change reaches a reconciler. `startup.py`
-orders the imports, to save time and memory.
+It does what `kopf run` does, with the namespaces from the settings, a shorter log, and less memory.
 """
 
 import argparse
 import asyncio
+import gc
 import logging
 import os
 import sys
+from asyncio.sslproto import SSLProtocol
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import Final
 
-from faultlab_operator import startup
+from faultlab.garbage_collector import fast_imports
 from faultlab_operator.core.settings import Settings
 from faultlab_operator.errors import BadSetting, OperatorError
 
-if TYPE_CHECKING:
-    from faultlab_operator.process import Operator
-
 log = logging.getLogger("faultlab_operator")
+
+YOUNG_OBJECTS: Final = 10_000
+"""The garbage collector's first threshold. With the default, decoding one large object triggers it."""
+TLS_BUFFER_BYTES: Final = 32 << 10
+"""The size of a TLS connection's read buffer: two TLS records."""
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -28,7 +31,9 @@ def main(argv: Sequence[str] | None = None) -> int:
 
     Returns the exit code: 0, 1 after an OperatorError, 2 for a bad setting, or 130 after a KeyboardInterrupt.
     """
-    options = _create_parser(startup.load_kind_names()).parse_args(argv)
+    with fast_imports():
+        from faultlab_operator.kinds import KINDS
+    options = _create_parser(list(KINDS)).parse_args(argv)
     _log_to_stderr(options.debug)
     try:
         settings = _read_settings(options)
@@ -36,17 +41,47 @@ def main(argv: Sequence[str] | None = None) -> int:
         log.error("%s", error)
         return 2
     try:
-        if options.page:
-            _print_page_link(settings)
-        else:
-            operator: Operator = startup.create_operator(settings)
-            asyncio.run(operator.run())
+        if not options.page:
+            return _run_kopf(settings)
+        _print_page_link(settings)
     except OperatorError as error:
         log.error("%s", error)
         return 1
     except KeyboardInterrupt:
         return 130
     return 0
+
+
+def _run_kopf(settings: Settings) -> int:
+    """Runs the handlers until SIGTERM or SIGINT. Returns 0, or 1 if an OperatorError ends them earlier."""
+    with fast_imports():
+        import kopf
+
+        from faultlab_operator import handlers  # noqa: F401 - Its decorators register the handlers.
+    gc.set_threshold(YOUNG_OBJECTS)
+    shrink_tls_buffers()
+    try:
+        kopf.run(
+            memo=kopf.Memo(settings=settings),
+            namespaces=settings.visible_namespaces,
+            clusterwide=not settings.visible_namespaces,
+            # kopf's default identity needs a user name, which a container's user lacks.
+            identity=settings.identity,
+        )
+    except Exception as error:
+        # kopf has logged a handler's PermanentError, and wraps it in a class that it does not export.
+        if isinstance(error.__cause__, kopf.PermanentError):
+            return 1
+        raise
+    return 0
+
+
+def shrink_tls_buffers() -> None:
+    """Lowers the read buffer of every later TLS connection from asyncio's 256 KiB to `TLS_BUFFER_BYTES`.
+
+    The buffers add up, because kopf keeps a connection open for each kind that it watches.
+    """
+    SSLProtocol.max_size = TLS_BUFFER_BYTES
 
 
 def _create_parser(kind_names: Sequence[str]) -> argparse.ArgumentParser:
@@ -88,7 +123,7 @@ def _read_settings(options: argparse.Namespace) -> Settings:
         settings = replace(settings, image=options.image)
     if options.http_port is not None:
         settings = replace(settings, http_port=options.http_port)
-    return replace(settings, debug=options.debug)
+    return settings
 
 
 def _log_to_stderr(debug: bool) -> None:
@@ -106,7 +141,7 @@ def _log_to_stderr(debug: bool) -> None:
 
 def _print_page_link(settings: Settings) -> None:
     """Prints the URL of the web UI, including the token."""
-    # Not at the top, because the operator imports kopf faster in `create_operator`.
+    # Not at the top, because the operator imports kopf faster in `_run_kopf`.
     from faultlab_operator.http.web_ui.link import build_page_link
     from faultlab_operator.kube.connection import find_connection
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Services:
-    """The shared components of one operator process. `Operator.run` creates and closes them."""
+    """The shared components of one operator process. `Operator` creates and closes them."""
 
     settings: Settings
     clock: Clock

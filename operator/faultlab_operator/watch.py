@@ -1,9 +1,9 @@
-"""Watches Kubernetes with kopf, and turns each change into calls of the reconcilers.
+"""Turns each change in Kubernetes into calls of the reconcilers.
 
 The path of an event, which the functions below follow in this order:
 
-1. kopf watch. kopf watches every kind in `WATCHED`, and calls our handler with each event (`register`).
-2. Cache. The handler stores the object in the `Cache`, or drops it if it was deleted (`_create_handler`).
+1. kopf watch. kopf calls a handler in `handlers.py` with each event.
+2. Cache. The handler stores the object in the `Cache`, or drops it if it was deleted (`update_cache`).
    Reconcilers read from this cache.
 3. Keys. The cache reports the change to its listeners. `find_keys_to_wake` names the resources that the
    change concerns: a member's pod, for example, concerns its system.
@@ -11,21 +11,14 @@ The path of an event, which the functions below follow in this order:
 5. Reconcile. The queue calls `Reconciler.reconcile(key)` on the reconciler of the key's kind. That step and
    its retries are in `faultlab_operator.core.queue`.
 
-Two functions at the end support the watches: `relist` corrects the cache from a full list, and
-`register_login` gives kopf its credentials.
-
-The only resource handlers are `on.event` handlers. They write nothing, so kopf puts no finalizer and no
-annotation on any object. docs/decisions/operator.md gives the reasons.
+`relist` supports the watches: it corrects the cache from a full list.
 """
 
-import asyncio
 import logging
-from collections.abc import Iterable, Mapping
-from typing import Any, Final
-
-import kopf
+from collections.abc import Iterable
 
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
+from faultlab_kube.objects import has_ended
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import Key, get_object_key
 from faultlab_operator.core.queue import WorkQueue
@@ -34,61 +27,27 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.pods import get_addresses
 from faultlab_operator.kinds import KINDS, RESOURCES, WATCHED
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.connection import KopfLogin, KubeConnection
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.external_pods import find_selecting_systems, should_cache
 
 log = logging.getLogger(__name__)
 
-LOGIN_RETRY_S: Final = 1.0
-"""The delay before kopf retries refused credentials when there are no newer ones."""
+
+def update_cache(cache: Cache, obj: Object, *, deleted: bool) -> None:
+    """Applies a watch event to the cache (step 2)."""
+    # A cached pod can stop matching its system's selector, so it is dropped and not merely skipped.
+    if deleted or not should_cache(obj, cache):
+        cache.drop(obj)
+    else:
+        cache.put(obj)
 
 
-def register(registry: kopf.OperatorRegistry, cache: Cache, served: tuple[str, ...]) -> None:
-    """Registers a kopf handler for each kind in `WATCHED`, which feeds the cache (step 1).
-
-    kopf watches all kinds in the same namespaces, but the lab's custom resources are cached only in the
-    served namespaces. An empty tuple means that all namespaces are served.
-    """
-    for kind in WATCHED:
-        info = RESOURCES[kind]
-        group, _, version = info.api_version.rpartition("/")
-        handler = _create_handler(kind, info.api_version, cache, served if kind in KINDS else ())
-        kopf.on.event(group, version, info.plural, id=f"cache-{info.plural}", registry=registry)(handler)
-
-
-def _create_handler(kind: str, api_version: str, cache: Cache, namespaces: tuple[str, ...]) -> Any:
-    """Returns a kopf handler that applies the watch events of one kind to the cache (step 2).
-
-    The handler ignores objects outside `namespaces`, unless that tuple is empty.
-    """
-
-    async def on_event(event: Mapping[str, Any], **_: Any) -> None:
-        obj = {"apiVersion": api_version, **event["object"], "kind": kind}
-        if namespaces and obj["metadata"].get("namespace") not in namespaces:
-            return
-        deleted = event["type"] == "DELETED"
-        if kind == "Pod":
-            _update_pod_addresses(cache, obj, deleted=deleted)
-        # A cached pod can stop matching its system's selector, so it is dropped and not merely skipped.
-        if deleted or not should_cache(obj, cache):
-            cache.drop(obj)
-        else:
-            cache.put(obj)
-        if kind == "Pod":
-            for watcher in cache.pod_watchers:
-                watcher(obj, deleted)
-
-    return on_event
-
-
-def _update_pod_addresses(cache: Cache, pod: Object, *, deleted: bool = False) -> None:
+def update_pod_addresses(cache: Cache, pod: Object, *, deleted: bool = False) -> None:
     """Records the pod's IP addresses in the cache, or removes them if the pod has none of its own.
 
     A finished pod has released its addresses, and a `hostNetwork` pod uses those of its node.
     """
-    finished = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-    if deleted or finished or (pod.get("spec") or {}).get("hostNetwork"):
+    if deleted or has_ended(pod) or (pod.get("spec") or {}).get("hostNetwork"):
         cache.pod_addresses.pop(get_object_key(pod), None)
     elif addresses := get_addresses(pod):  # A list may be older than the watch.
         cache.pod_addresses[get_object_key(pod)] = addresses
@@ -182,7 +141,7 @@ async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: 
                 if key in known_keys and cache.get(*key) is None:
                     continue  # A watch has reported its deletion while the list was on its way.
                 if kind == "Pod":
-                    _update_pod_addresses(cache, obj)
+                    update_pod_addresses(cache, obj)
                     unlisted_pods.discard(key)
                 if should_cache(obj, cache):
                     cache.put(obj)
@@ -196,26 +155,3 @@ async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: 
                 cache.drop(cached)
     for name, refusal in refusals.items():
         log.warning("namespace %s is not served until it exists and the chart is upgraded: %s", name, refusal)
-
-
-def register_login(connection: KubeConnection, registry: kopf.OperatorRegistry) -> None:
-    """Registers a kopf login handler that supplies the same credentials as the operator's own client uses.
-
-    kopf calls the handler at the start, and whenever the API server has refused the previous credentials. The
-    handler never reports a lack of credentials: the leader lock decides when a refused process exits.
-    """
-    last_login: list[KopfLogin] = []
-
-    async def on_login(**_: Any) -> KopfLogin:
-        # kopf asks again only after a refusal, so the previous login has the refused credential.
-        refused = last_login[0].credential if last_login else None
-        # In a thread, because a credential plugin is a program that may take seconds.
-        new_login = await asyncio.to_thread(KopfLogin.from_connection, connection, refused)
-        if last_login and new_login.credential == refused:
-            log.warning("the API server refuses the operator's credentials, and there are no newer ones yet")
-            await asyncio.sleep(LOGIN_RETRY_S)
-            new_login = await asyncio.to_thread(KopfLogin.from_connection, connection, refused)
-        last_login[:] = [new_login]
-        return new_login
-
-    kopf.on.login(registry=registry, id="faultlab", backoff=LOGIN_RETRY_S)(on_login)

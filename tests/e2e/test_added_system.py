@@ -23,6 +23,7 @@ LINES = (
     ("workloads/faultlab/systems/__init__.py", "HOSTED: Final = {", '"mirror": "a primary with backups",'),
     ("operator/faultlab_operator/systems/__init__.py", "faultlab_operator.systems import (", "mirror, "),
     ("operator/faultlab_operator/systems/__init__.py", "for system in (", "mirror.SYSTEM, "),
+    ("operator/faultlab_operator/handlers.py", "# Systems\n", '@kopf.on.event(API_VERSION, "mirrors")\n'),
 )
 """Each edit as (file, anchor, text to insert after it)."""
 

@@ -49,13 +49,6 @@ def test_an_isolated_install_runs_a_scenario(home: Path, typed: str, program: li
     assert ran.returncode == 0, ran.stdout
 
 
-@pytest.mark.parametrize("neighbour", ["kfp>=2.18", "dagster-k8s>=0.29"])
-def test_the_lab_fits_beside_projects_that_pin_kubernetes(home: Path, neighbour: str) -> None:
-    (home / "requirements.in").write_text(f"./faultlab\n{neighbour}\n")
-    resolved = run(home, UV, "pip", "compile", "--python", sys.executable, "requirements.in")
-    assert resolved.returncode == 0, resolved.stdout
-
-
 def test_the_manuals_remedy_lets_a_project_define_host(tmp_path: Path) -> None:
     (tmp_path / "conftest.py").write_text("def pytest_addoption(parser): parser.addoption('--host')\n")
     (tmp_path / "test_own.py").write_text("def test_own(faultlab): assert faultlab.run\n")

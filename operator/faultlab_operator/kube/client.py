@@ -1,7 +1,8 @@
 """The operator's client of the API server: a few verbs on plain dicts.
 
-Objects stay dicts: the `kubernetes` package's models of every kind would take tens of megabytes. API paths
-come from our own table, so no discovery is needed.
+The asyncio dynamic client of the `kubernetes` package sends every request. Objects stay dicts, because the
+package's models of every kind would take tens of megabytes. API paths come from our own table, so no
+discovery is needed.
 
 Every request except for a log ends within TIMEOUT_S, and a failed call raises a KubeError. The only retry is
 after a 401, with a newer token: reconcilers are level-triggered, and their queue backs off.
@@ -12,14 +13,15 @@ import json
 import logging
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
-from typing import Any, Final, Self
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final, Self
 
 import aiohttp
 
 from faultlab.text import format_error
 from faultlab_kube import wire
-from faultlab_kube.credentials import Credential, CredentialsError
+from faultlab_kube.credentials import CredentialsError
 from faultlab_kube.objects import format_labels, get_status
 from faultlab_operator.core.cache import Cache
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound, Refused, Unavailable
@@ -27,12 +29,19 @@ from faultlab_operator.kube.connection import KubeConnection
 from faultlab_operator.kube.events import EventRecorder
 from faultlab_operator.kube.merge import compute_merge_patch
 from faultlab_operator.kube.resources import BUILT_IN, WATCHED_BUILT_IN, ResourceInfo, is_ours
-from faultlab_operator.kube.sending import ApiRequest, ApiResponse, Sender, create_sender, create_session
+
+if TYPE_CHECKING:
+    # The package is imported at the first request: commands that import this module make none.
+    from kubernetes.aio.client import ApiException
+    from kubernetes.aio.dynamic import DynamicClient
 
 log = logging.getLogger(__name__)
 
 TIMEOUT_S: Final = 10.0
+MAX_CONNECTIONS: Final = 32
 MAX_LOG_CONNECTIONS: Final = 256
+READ_BUFFER_BYTES: Final = 64 << 10
+"""The library's default is 2 MiB for each connection, which a log that nobody reads would fill."""
 FIELD_MANAGER: Final = "faultlab-operator"
 _BUDGET_IN_MESSAGE: Final = re.compile(r"The disruption budget (\S+) (?!is still being processed)")
 """Finds the PodDisruptionBudget in the message of a refused eviction, the only place that names it.
@@ -63,19 +72,53 @@ class KubeClient:
         self._may_write = may_write
         self._resources = {**BUILT_IN, **(custom_resources or {})}
         self._watched = {*WATCHED_BUILT_IN, *(custom_resources or {})}
-        self._sender: Sender | None = None
-        self._log_session: aiohttp.ClientSession | None = None
+        self._open_clients = AsyncExitStack()
         self._events = EventRecorder(self)
 
     async def __aenter__(self) -> Self:
-        self._sender = create_sender(self._connection, FIELD_MANAGER)
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        if self._sender is not None:
-            await self._sender.close()
-        if self._log_session is not None:
-            await self._log_session.close()
+        await self._open_clients.aclose()
+
+    @cached_property
+    def _api(self) -> "DynamicClient":
+        return self._connect(MAX_CONNECTIONS)
+
+    @cached_property
+    def _log_api(self) -> "DynamicClient":
+        """Logs have their own connection pool, so that no other request ever waits for a stream."""
+        return self._connect(MAX_LOG_CONNECTIONS)
+
+    def _connect(self, max_connections: int) -> "DynamicClient":
+        """Returns a client with its own connection pool. Each request must bring the credential."""
+        from kubernetes.aio.client import ApiClient, Configuration
+        from kubernetes.aio.dynamic import DynamicClient
+
+        connection = self._connection
+        configuration = Configuration(
+            host=connection.server,
+            connection_pool_maxsize=max_connections,
+            proxy=connection.proxy,
+            client_session_kwargs={
+                "trust_env": False,  # As in kopf's session.
+                "headers": connection.impersonation,
+                "read_bufsize": READ_BUFFER_BYTES,
+            },
+        )
+        client = ApiClient(configuration)
+        client.user_agent = FIELD_MANAGER
+        if connection.tls:
+            client.rest_client.ssl_context = connection.tls
+        self._open_clients.push_async_callback(client.close)
+        return DynamicClient(client)
+
+    async def list_api_versions(self, group: str) -> list[str]:
+        """Returns the versions of an API group that the server offers; none if it does not know the group."""
+        try:
+            return [entry["version"] for entry in (await self._call("GET", f"/apis/{group}"))["versions"]]
+        except NotFound:
+            return []
 
     async def get_version(self) -> str:
         """Returns the API server's version, such as `v1.34.4`."""
@@ -108,32 +151,18 @@ class KubeClient:
     async def open_log(
         self, namespace: str, pod: str, query: Mapping[str, str]
     ) -> AsyncIterator[AsyncIterator[bytes]]:
-        """Requests `pods/log` and yields its chunks. Raises KubeError, also while they are read.
-
-        Logs have their own connection pool, so that no other request ever waits for a stream.
-        """
-        if self._log_session is None:
-            self._log_session = create_session(self._connection, FIELD_MANAGER, MAX_LOG_CONNECTIONS)
-        path = self._resources["Pod"].build_path(namespace, pod, "log")
-        authorization = self._connection.authorization
-        timeout = aiohttp.ClientTimeout(total=None if "follow" in query else TIMEOUT_S, connect=TIMEOUT_S)
-        try:
-            if (credential := authorization.get_cached()) is None:
-                credential = await asyncio.to_thread(authorization)
-            headers = {**credential.headers, "Accept": "application/json, */*", "Accept-Encoding": "identity"}
-            async with self._log_session.get(
-                self._connection.server + path, params=query, headers=headers, timeout=timeout
-            ) as response:
-                if response.status == 401:
-                    await asyncio.to_thread(authorization, credential)  # For the caller's next attempt.
-                if not response.ok:
-                    body = await response.text("utf-8", "replace")
-                    raise _to_kube_error(
-                        "GET", path, ApiResponse(response.status, response.reason or "", body)
-                    )
-                yield response.content.iter_any()
-        except (CredentialsError, aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise Unavailable(0, "NoAnswer", f"GET {path}: {error!r}") from error
+        """Requests `pods/log` and yields its chunks. Raises KubeError, also while they are read."""
+        async with self._request(
+            self._log_api,
+            "GET",
+            self._resources["Pod"].build_path(namespace, pod, "log"),
+            {"Accept": "application/json, */*", "Accept-Encoding": "identity"},
+            query_params=list(query.items()),
+            _request_timeout=aiohttp.ClientTimeout(
+                total=None if "follow" in query else TIMEOUT_S, connect=TIMEOUT_S
+            ),
+        ) as response:
+            yield response.content.iter_any()
 
     async def apply(self, obj: Mapping[str, Any]) -> Object:
         """Creates the object or takes over the fields that it names (server-side apply, forced)."""
@@ -318,57 +347,80 @@ class KubeClient:
         content_type: str = "application/json",
         query: Mapping[str, str] | None = None,
     ) -> Object:
-        """Sends a request and returns its decoded response.
+        """Sends a request and returns its decoded response. Raises KubeError."""
+        async with self._request(
+            self._api,
+            method,
+            path,
+            {},
+            body=body,
+            content_type=content_type,
+            query_params=list((query or {}).items()),
+            _request_timeout=aiohttp.ClientTimeout(total=TIMEOUT_S),
+        ) as response:
+            document: Object = json.loads(await response.text("utf-8", "replace"))
+        return document
+
+    @asynccontextmanager
+    async def _request(
+        self, api: "DynamicClient", method: str, path: str, headers: dict[str, str], **options: Any
+    ) -> AsyncIterator[aiohttp.ClientResponse]:
+        """Sends a request with the credential, and yields its response. `options` are the library's.
 
         Retries once after a 401, if there is a newer token. Raises a KubeError for an error status, and
         Unavailable without an answer or usable credentials.
         """
-        request = ApiRequest(method, path, query or {}, body, content_type, TIMEOUT_S)
         authorization = self._connection.authorization
         try:
             # In a thread, because a slow plugin must not block the event loop.
             if (credential := authorization.get_cached()) is None:
                 credential = await asyncio.to_thread(authorization)
-            response = await self._send(request, credential)
-            if response.status == 401:
+            try:
+                response = await self._send(api, method, path, headers | credential.headers, options)
+            except Unavailable as refusal:
+                if refusal.status != 401:
+                    raise
                 newer = await asyncio.to_thread(authorization, credential)
-                if newer != credential:
-                    response = await self._send(request, newer)
+                if newer == credential:
+                    raise
+                response = await self._send(api, method, path, headers | newer.headers, options)
+            async with response:
+                yield response
         except CredentialsError as error:
             message = f"{method} {path}: the operator's credentials cannot be used: {error}"
             raise Unavailable(0, "NoCredentials", message) from error
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise Unavailable(
-                0,
-                "NoAnswer",
-                f"{method} {path}: no answer from the API server: {format_error(error)}",
-            ) from error
-        if not 200 <= response.status < 300:
-            raise _to_kube_error(method, path, response)
-        document: Object = json.loads(response.body)
-        return document
+            message = f"{method} {path}: no answer from the API server: {format_error(error)}"
+            raise Unavailable(0, "NoAnswer", message) from error
 
-    async def _send(self, request: ApiRequest, credential: Credential) -> ApiResponse:
+    async def _send(
+        self, api: "DynamicClient", method: str, path: str, headers: dict[str, str], options: dict[str, Any]
+    ) -> aiohttp.ClientResponse:
         """Sends the request once.
 
-        Raises Unavailable if the client is not open, and LeadershipLost for a write while this operator is
-        not the leader.
+        Raises a KubeError for an error status, and LeadershipLost for a write while this operator is not the
+        leader.
         """
-        if self._sender is None:
-            raise Unavailable(0, "Closed", "the operator's API client was used before it was opened")
-        if request.method != "GET" and not self._may_write():
-            request_line = f"{request.method} {request.path}"
-            raise LeadershipLost(f"{request_line} was not sent: this operator is not the leader")
-        return await self._sender.send(request, credential.headers)
+        from kubernetes.aio.client import ApiException
+
+        if method != "GET" and not self._may_write():
+            raise LeadershipLost(f"{method} {path} was not sent: this operator is not the leader")
+        try:
+            response: aiohttp.ClientResponse = await api.request(
+                method, path, header_params=headers, serialize=False, **options
+            )
+        except ApiException as refusal:
+            raise _to_kube_error(method, path, refusal) from refusal
+        return response
 
 
-def _to_kube_error(method: str, path: str, refusal: ApiResponse) -> KubeError:
+def _to_kube_error(method: str, path: str, refusal: "ApiException") -> KubeError:
     """Converts an error response to NotFound, Conflict, Refused or else Unavailable, by its status code.
 
     The body may be a Status document or anything else.
     """
-    status = wire.parse_status(refusal.body)
-    reason = status.get("reason") or refusal.reason
+    status = wire.parse_status(refusal.body or "")
+    reason = status.get("reason") or refusal.reason or ""
     text = f"{method} {path}: {refusal.status} {reason}: {status.get('message', '')}"
     # A 401 is not the object's fault. It ends with the next token, and counts as an outage until then.
     for codes, error in (((404, 410), NotFound), ((409,), Conflict), ((400, 403, 405, 422), Refused)):

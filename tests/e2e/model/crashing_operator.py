@@ -9,7 +9,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from faultlab_operator import main, startup
+from faultlab_operator import main
+from faultlab_operator.kube.client import KubeClient
 
 REQUEST = Path("/data/crash-after")
 
@@ -29,23 +30,15 @@ def count_write(description: str) -> None:
     os.execv(sys.executable, sys.orig_argv)
 
 
-def create_crashing_operator(settings: Any, create_operator: Any = startup.create_operator) -> Any:
-    """Returns the operator, with a client that counts its writes, except for Events and the leader lock."""
-    operator = create_operator(settings)
-    # The operator orders its imports, so this one must come after its own.
-    from faultlab_operator.kube.client import KubeClient
-
-    send = KubeClient._send
-
-    async def count_and_send(client: KubeClient, request: Any, credential: Any) -> Any:
-        if request.method != "GET" and "/leases" not in request.path and "/events" not in request.path:
-            count_write(f"{request.method} {request.path}")
-        return await send(client, request, credential)
-
-    KubeClient._send = count_and_send
-    return operator
+async def count_and_send(
+    client: KubeClient, api: Any, method: str, path: str, *more: Any, send: Any = KubeClient._send
+) -> Any:
+    """Sends a request, and counts it if it is a write, except for Events and the leader lock."""
+    if method != "GET" and "/leases" not in path and "/events" not in path:
+        count_write(f"{method} {path}")
+    return await send(client, api, method, path, *more)
 
 
 if __name__ == "__main__":
-    startup.create_operator = create_crashing_operator
+    KubeClient._send = count_and_send
     sys.exit(main.main())

@@ -27,8 +27,8 @@ from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.external_pods import should_cache
-from faultlab_operator.watch import find_keys_to_wake
+from faultlab_operator.upgrade import UpgradingReconciler
+from faultlab_operator.watch import find_keys_to_wake, update_cache
 
 TOKEN = "tests-only"
 NAMESPACE = "lab"
@@ -218,8 +218,11 @@ async def running_lab(
         systems = {kind: system.reconciler(services) for kind, system in SYSTEMS.items()}
         lab = Lab(registry, services, queue)
         reconcilers = {**systems, "LoadTest": LoadTestReconciler(services)}
+        upgrading = {
+            kind: UpgradingReconciler(services, reconciler) for kind, reconciler in reconcilers.items()
+        }
         tasks = [
-            asyncio.create_task(queue.run(reconcilers)),
+            asyncio.create_task(queue.run(upgrading)),
             *(asyncio.create_task(system.run()) for system in systems.values()),
             asyncio.create_task(_make_pods(lab, [member.address for member in members])),
             *(asyncio.create_task(_pump(registry, kind, cache)) for kind in (*kinds, *WATCHED_BUILT_IN)),
@@ -240,10 +243,7 @@ async def _pump(registry: Registry, kind: str, cache: Cache) -> None:
     """Feeds the registry's changes into the cache, as kopf's watches do."""
     async for change, obj in registry.watch(resource_of(kind)):
         whole = {"apiVersion": RESOURCES[kind].api_version, **obj, "kind": kind}
-        if change == "DELETED" or not should_cache(whole, cache):
-            cache.drop(whole)
-        else:
-            cache.put(whole)
+        update_cache(cache, whole, deleted=change == "DELETED")
 
 
 async def _make_pods(lab: Lab, addresses: list[str]) -> None:

@@ -29,6 +29,8 @@ from tests.unit.operator.lab import NAMESPACE, TOKEN, find, resource_of, serving
 pytestmark = pytest.mark.slow
 
 REST_MIB = 150
+SCRIPT = ("faultlab_operator.main",)
+KOPF_RUN = ("kopf", "run", "--module", "faultlab_operator.handlers", "--all-namespaces")
 
 in_the_modules_loop = pytest.mark.asyncio(loop_scope="module")
 
@@ -61,7 +63,7 @@ class Process:
 
 
 @asynccontextmanager
-async def running(directory: Path) -> AsyncIterator[Process]:
+async def running(directory: Path, program: tuple[str, ...] = SCRIPT) -> AsyncIterator[Process]:
     port, locust_port = free_ports(2)
     async with serving() as (registry, address):
         kubeconfig = directory / "kubeconfig"
@@ -88,7 +90,7 @@ async def running(directory: Path) -> AsyncIterator[Process]:
         }
         with (directory / "operator.log").open("wb") as log:
             process = await asyncio.create_subprocess_exec(
-                sys.executable, "-m", "faultlab_operator.main", env=environment, stdout=log, stderr=log
+                sys.executable, "-m", *program, env=environment, stdout=log, stderr=log
             )
         try:
             serves = lambda: b"serving" in (directory / "operator.log").read_bytes()  # noqa: E731
@@ -117,9 +119,9 @@ async def operator(started: Process) -> AsyncIterator[Process]:
 
 
 @pytest_asyncio.fixture(loop_scope="module")
-async def own_operator(tmp_path: Path) -> AsyncIterator[Process]:
+async def own_operator(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[Process]:
     """An operator that the test may end."""
-    async with running(tmp_path) as process:
+    async with running(tmp_path, getattr(request, "param", SCRIPT)) as process:
         yield process
 
 
@@ -164,6 +166,7 @@ async def test_it_makes_the_agents_key_and_a_token_that_is_unrelated(operator: P
 
 
 @in_the_modules_loop
+@pytest.mark.parametrize("own_operator", [SCRIPT, KOPF_RUN], ids=["script", "kopf-run"], indirect=True)
 async def test_it_ends_after_sigterm_and_holds_the_lock_until_then(own_operator: Process) -> None:
     """benchmarks/startup.py measures how long the end takes."""
     own_operator.cluster(replicas=1)
@@ -177,12 +180,17 @@ async def test_it_ends_after_sigterm_and_holds_the_lock_until_then(own_operator:
 
 
 @in_the_modules_loop
-async def test_it_ends_when_another_operator_has_taken_the_lock(own_operator: Process) -> None:
+async def test_it_ends_when_another_operator_has_taken_the_lock(
+    own_operator: Process, tmp_path: Path
+) -> None:
     taken = {"spec": {"holderIdentity": "somebody else"}}
     own_operator.registry.patch(resource_of("Lease"), NAMESPACE, "faultlab-operator", taken)
     assert await asyncio.wait_for(own_operator.process.wait(), MAX_WAIT_S) == 1
     lease = own_operator.registry.get(resource_of("Lease"), NAMESPACE, "faultlab-operator")
     assert lease["spec"]["holderIdentity"] == "somebody else"
+    log = (tmp_path / "operator.log").read_text()
+    assert "somebody else" in log
+    assert "Traceback" not in log
 
 
 @needs_linux

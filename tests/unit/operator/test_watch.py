@@ -3,17 +3,14 @@
 import asyncio
 from pathlib import Path
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import pytest
-from kopf._cogs.clients import api as kopf_api
-from kopf._cogs.clients.errors import APIForbiddenError
 
-from faultlab_operator.api import KINDS
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.core.settings import Settings
 from faultlab_operator.errors import Refused
-from faultlab_operator.kinds import WATCHED
+from faultlab_operator.kinds import KINDS, WATCHED
 from faultlab_operator.process import Operator
 from faultlab_operator.watch import find_keys_to_wake, relist
 
@@ -163,16 +160,6 @@ async def test_the_operators_own_namespace_must_be_readable() -> None:
         await relist(Cache(), Forbids([]), ("other",), "ns")  # type: ignore[arg-type]
 
 
-async def test_kopf_retries_a_forbidden_request_until_it_is_allowed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kopf_api, "asyncio", Mock(sleep=AsyncMock()))
-    forbidden = APIForbiddenError(None, status=403, headers={})
-    session = Mock(request=AsyncMock(side_effect=[*[forbidden] * 100, Mock(status=200)]))
-    context = Mock(server="http://localhost", session=session)
-    settings = Operator(Settings())._kopf_settings
-    response = await kopf_api.request("get", "/pods", settings=settings, context=context, logger=Mock())
-    assert response.status == 200
-
-
 async def test_what_comes_during_a_list_is_not_lost() -> None:
     cache = Cache()
     await relist(cache, Lists([], meanwhile=lambda: cache.put(obj("RaftCluster", "new"))), (), "")  # type: ignore[arg-type]
@@ -189,12 +176,16 @@ async def test_what_is_deleted_during_a_list_does_not_return() -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("virtual_time")
-async def test_what_was_deleted_before_the_watches_began_is_noticed_within_seconds(tmp_path: Path) -> None:
+async def test_what_was_deleted_before_the_watches_began_is_noticed_within_seconds(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("faultlab_operator.process.find_connection", Mock())
     operator = Operator(Settings(data_dir=tmp_path))
-    operator._cache.put(obj("RaftCluster", "gone"))
-    relisting = asyncio.create_task(operator._relist_periodically(Lists([])))  # type: ignore[arg-type]
+    monkeypatch.setattr(operator, "_kube", Lists([]))
+    operator.cache.put(obj("RaftCluster", "gone"))
+    relisting = asyncio.create_task(operator._relist_periodically())
     try:
-        await until(lambda: not operator._cache.keys("RaftCluster"), within_s=5)
+        await until(lambda: not operator.cache.keys("RaftCluster"), within_s=5)
     finally:
         relisting.cancel()
 

@@ -185,7 +185,7 @@ def test_the_operator_imports_nothing_that_an_installation_leaves_uncompiled(ins
         return {file for file in files if re.search(install.SELDOM_IMPORTED, file)}
 
     operator = """
-import faultlab_operator.process, faultlab_operator.judge_run, kubernetes.aio.client, kubernetes.aio.dynamic
+import faultlab_operator.handlers, faultlab_operator.judge_run, kubernetes.aio.client, kubernetes.aio.dynamic
 """
     needed = seldom_imported_by(operator)
     assert needed

@@ -15,11 +15,13 @@ from types import SimpleNamespace
 from faultlab_operator import main
 
 def assemble_only(run):
-    from faultlab_operator.kube.sending import create_sender
+    from faultlab_operator.core import Cache
+    from faultlab_operator.kube.client import KubeClient
 
     async def connect():
         connection = SimpleNamespace(server="http://127.0.0.1", proxy=None, tls=None, impersonation=[])
-        await create_sender(connection, "test").close()
+        async with KubeClient(connection, Cache()) as kube:
+            assert kube._api
 
     run.close()
     really_run(connect())
@@ -32,9 +34,9 @@ REPORT = """
 report = {"modules": list(sys.modules)}
 
 from faultlab_operator.faults.resource import FaultStatus
-from faultlab_operator.resources.base import Resource
+from faultlab_operator.kinds import KINDS
 
-models = (FaultStatus, *Resource.__subclasses__())
+models = (FaultStatus, *KINDS.values())
 report["validators"] = [each.__name__ for each in models if each.__pydantic_complete__]
 
 import faultlab_operator.systems.existing.reconciler

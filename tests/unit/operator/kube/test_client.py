@@ -10,7 +10,6 @@ import pytest
 from faultlab_operator.core import Cache
 from faultlab_operator.errors import Conflict, NotFound, Refused, Unavailable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.sending import AiohttpSender, LibrarySender
 
 from tests.unit.operator.lab import NAMESPACE, TOKEN, client, serving
 
@@ -23,7 +22,7 @@ class Lacking(importlib.abc.MetaPathFinder):
             raise ModuleNotFoundError(name)
 
 sys.meta_path.insert(0, Lacking())
-import faultlab_operator.process
+import faultlab_operator.handlers
 from faultlab_kube.kubeconfig import KubeContext
 from faultlab_operator.core import Cache
 from faultlab_operator.kube.client import KubeClient
@@ -39,11 +38,8 @@ asyncio.run(main(*sys.argv[1:]))
 """
 
 
-@pytest.fixture(params=[LibrarySender, AiohttpSender])
-async def api(
-    request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
-) -> AsyncIterator[tuple[Any, KubeClient, Cache]]:
-    monkeypatch.setattr("faultlab_operator.kube.client.create_sender", request.param)
+@pytest.fixture
+async def api() -> AsyncIterator[tuple[Any, KubeClient, Cache]]:
     cache = Cache()
     async with serving(["RaftCluster"]) as (registry, address), client(address, cache) as kube:
         yield registry, kube, cache

@@ -6,6 +6,7 @@ import re
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import kopf
 import pytest
@@ -14,13 +15,12 @@ from aiohttp import web
 from faultlab_embedded.apiserver.credentials import make_certificates
 from faultlab_kube.credentials import Credential
 from faultlab_kube.kubeconfig import KubeContext, build_service_account_context
-from faultlab_operator import watch
+from faultlab_operator import handlers
 from faultlab_operator.core import Cache
 from faultlab_operator.errors import LeadershipLost, Unavailable
 from faultlab_operator.kinds import RESOURCES, WATCHED
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import KubeConnection, find_connection
-from faultlab_operator.process import _create_kopf_settings
 
 from tests.support.polling import MAX_WAIT_S, until
 
@@ -76,7 +76,7 @@ def _discovery(path: str) -> dict[str, Any] | None:
 
 @pytest.fixture
 async def api(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[ApiServer]:
-    monkeypatch.setattr(watch, "LOGIN_RETRY_S", 0.05)
+    monkeypatch.setattr(handlers, "LOGIN_RETRY_S", 0.05)
     server = ApiServer()
     app = web.Application()
     app.router.add_route("*", "/{path:.*}", server.answer)
@@ -89,23 +89,15 @@ async def api(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[ApiServer]:
 
 
 @pytest.mark.slow
-async def test_watches_and_requests_go_on_with_the_newer_token(api: ApiServer, tmp_path: Path) -> None:
+async def test_watches_and_requests_go_on_with_the_newer_token(
+    api: ApiServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     file = tmp_path / "token"
     file.write_text("first")
     user = {"tokenFile": str(file), "as": "ann", "as-groups": ["dev", "ops"]}
     connection = KubeConnection(KubeContext("tests", "", {"server": api.address}, user, lambda: user))
-    registry = kopf.OperatorRegistry()
-    watch.register_login(connection, registry)
-    watch.register(registry, Cache(), ())
-    running = asyncio.create_task(
-        kopf.operator(
-            registry=registry,
-            settings=_create_kopf_settings(),
-            standalone=True,
-            clusterwide=True,
-            identity="tests",
-        )
-    )
+    monkeypatch.setattr(handlers, "Operator", Mock(return_value=AsyncMock(connection=connection)))
+    running = asyncio.create_task(kopf.operator(clusterwide=True, identity="tests"))
     try:
         await until(lambda: "first" in api.watches)
         api.valid = set()

@@ -18,7 +18,7 @@ from faultlab.masking.manifests import ManifestSecrets
 from faultlab.masking.masker import PLACEHOLDER
 from faultlab.masking.runs import RunMasker
 from faultlab_operator.core import Key
-from faultlab_operator.kube.sending import MAX_CONNECTIONS
+from faultlab_operator.kube.client import MAX_CONNECTIONS
 from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.diagnostics import WithheldLogs, read_containers, read_logs, read_responses
