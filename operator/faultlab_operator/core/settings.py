@@ -20,9 +20,9 @@ from pydantic import (
     with_config,
 )
 
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.core.images import DEFAULT_IMAGE, PullPolicies
 from faultlab_operator.errors import BadSetting
-from faultlab_operator.quantities import parse_quantity
 
 _SERVICE_ACCOUNT_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
@@ -82,7 +82,7 @@ class Settings:
     keep_bytes: Annotated[
         int,
         Field(ge=2**20, lt=2**63, description="a size of at least 1Mi, such as 2Gi or 500M"),
-        BeforeValidator(lambda text: parse_quantity(text) // 1),
+        BeforeValidator(lambda text: float(parse_quantity(text)) // 1),
     ] = 2 * 1024**3
     """The limit on the total size of finished runs."""
     keep_age_s: Annotated[

@@ -22,12 +22,12 @@ import aiohttp
 from faultlab.text import format_error
 from faultlab_kube import wire
 from faultlab_kube.credentials import CredentialsError
+from faultlab_kube.merge_patch import compute_merge_patch
 from faultlab_kube.objects import format_labels, get_status
 from faultlab_operator.core.cache import Cache
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound, Refused, Unavailable
 from faultlab_operator.kube.connection import KubeConnection
 from faultlab_operator.kube.events import EventRecorder
-from faultlab_operator.kube.merge import compute_merge_patch
 from faultlab_operator.kube.resources import BUILT_IN, WATCHED_BUILT_IN, ResourceInfo, is_ours
 
 if TYPE_CHECKING:
