@@ -10,26 +10,13 @@ from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.reference.fields import SCENARIO, parse_documents, to_flow_yaml
 from faultlab_operator.faults import FAULT_CHECKS
 from faultlab_operator.judge.check_registry import SYSTEM_MEASURES
-from faultlab_operator.judge.checks.general import CHECKS, collect_system_checks
+from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.checks.levels import CHECKED_LEVELS
 from faultlab_operator.judge.expectations import ALWAYS_CHECKED
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import INVARIANTS
-from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.measures import MEASURES
-from faultlab_operator.judge.steady.catalog import (
-    AFTERMATH_CHECKS,
-    AUDIT,
-    NO_FALSE_REJECTIONS,
-    NO_WRONG_RESPONSES,
-    POD_CHECKS,
-    READY_ENDPOINTS,
-    RECOVERED,
-    RESTARTS,
-    SERVICE_CHECK_NAMES,
-    STEADY_CHECKS,
-    WORK_RESUMES,
-)
+from faultlab_operator.judge.steady.catalog import AUDIT, POD_CHECKS, RECOVERED, STEADY_CHECKS
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check
 
@@ -37,23 +24,6 @@ REQUEST_GROUP: Final = "Errors, latency and recovery"
 STORE_GROUP: Final = "Consistency, durability and failover"
 SYSTEM_GROUP: Final = "Checks of particular systems"
 GROUPS: Final = (REQUEST_GROUP, STORE_GROUP, SYSTEM_GROUP)
-
-_EXAMPLE_BOUNDS: Final = {
-    "errorRate": {"during": "fault", "atMost": "0.01"},
-    "p99": {"during": "fault", "endpoint": "GET /cart", "atMost": "500ms"},
-    "latencyMs": {"during": "fault", "atMost": "50"},
-    "throughput": {"during": "after", "relativeTo": "before", "atLeast": "0.9"},
-    "availability": {"during": "fault", "atLeast": "0.99"},
-    RECOVERED: {"atMost": "10s"},
-    READY_ENDPOINTS: {"during": "fault", "atLeast": "1"},
-    RESTARTS: {"atMost": "0"},
-    **{
-        name: {"atMost": check.by.example_bound}
-        for name, check in FAULT_CHECKS.items()
-        if check.by.example_bound
-    },
-}
-"""Bounds that a healthy service keeps. Those in the library's scenarios mostly exist to show a weakness."""
 
 _COMPARISONS: Final = {
     "atMost": ("is at most `atMost`", "it exceeds `atMost`"),
@@ -110,16 +80,11 @@ class CheckReference:
         """A phrase for the systems that the check can judge, such as `services`, if it is a general check."""
         if self.check.name == ALWAYS_CHECKED:
             return "any"
-        if self.check.name in (
-            READY_ENDPOINTS,
-            NO_WRONG_RESPONSES.name,
-            NO_FALSE_REJECTIONS.name,
-            *AFTERMATH_CHECKS,
-        ):
+        if self.check.subject == "service":
             return "services"
         if self.check.name == AUDIT.name:
             return "services with a Locust file"
-        if self.check.name in (*STEADY_CHECKS, RESTARTS, *FAULT_CHECKS, NO_LEAKS.name):
+        if self.check.subject == "any":
             return "any service or store under load"
         if self.check.name in FIGURES:
             return "stores whose members report this figure, during `warmUp`, `settle` or `timeline.N`"
@@ -205,28 +170,28 @@ def _build_check_reference(check: Check[Any]) -> CheckReference:
             systems.append(kind)
     needs, takes = _list_fields(name)
     entries_by_scenario = _find_expectations("check", name)
-    is_own = name in collect_system_checks() or name in INVARIANTS or name in SYSTEM_MEASURES
-    group = SYSTEM_GROUP if is_own or name in FIGURES.keys() - STEADY_CHECKS.keys() else STORE_GROUP
+    group = SYSTEM_GROUP if systems or name in FIGURES else STORE_GROUP
     return CheckReference(
         check=check,
-        group=REQUEST_GROUP if name in SERVICE_CHECK_NAMES else group,
+        group=REQUEST_GROUP if check.judges_services else group,
         systems=tuple(sorted(systems)),
         required_fields=needs,
-        optional_fields=takes,
-        example=_build_example(name, needs, entries_by_scenario),
+        optional_fields=(*takes, *check.options),
+        example=_build_example(check, needs, entries_by_scenario),
         scenarios=tuple(entries_by_scenario),
         anomaly_scenarios=tuple(_find_expectations("anomaly", check.anomaly)) if check.anomaly else (),
     )
 
 
 def _build_example(
-    name: str, required: tuple[str, ...], entries_by_scenario: dict[str, list[dict[str, str]]]
+    check: Check[Any], required: tuple[str, ...], entries_by_scenario: dict[str, list[dict[str, str]]]
 ) -> dict[str, str]:
     """Returns an example entry of `expect`: a typical bound, else the library's shortest entry, else a
-    made-up one.
+    made-up one. The bounds in the library mostly exist to show a weakness.
     """
-    if name in _EXAMPLE_BOUNDS:
-        return {"check": name, **_EXAMPLE_BOUNDS[name]}
+    name = check.name
+    if check.example:
+        return {"check": name, **check.example}
     fallback = {"check": name, **({"during": "settle"} if "during" in required else {})}
     if required:
         fallback["atMost"] = "2s" if name in MEASURES else "1"
@@ -234,24 +199,19 @@ def _build_example(
 
 
 def _list_fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Returns the required and the optional fields of a check.
+    """Returns the required and the optional fields that a check has as a member of its family.
 
     A test compares them with `Expectation`'s rules.
     """
     endpoint = ("endpoint",) if name in STEADY_CHECKS else ()
     if name in MEASURES or name in SYSTEM_MEASURES or name == RECOVERED:
         return ("atMost",), endpoint
-    if name in FAULT_CHECKS and FAULT_CHECKS[name].by.example_bound:
+    if name in FAULT_CHECKS and FAULT_CHECKS[name].example:
         return ("atMost",), ("during", "relativeTo")
-    if name == NO_LEAKS.name:
-        return (), ("of", "tolerance", "drainTimeout")
-    if name in AFTERMATH_CHECKS:
-        return (), ("drainTimeout", "baseline") if name == WORK_RESUMES.name else ("drainTimeout",)
     if name in POD_CHECKS:
         return (POD_CHECKS[name].by.healthy_bound,), ("during",)
     if name in FIGURES or name in STEADY_CHECKS:
-        races = ("ignoreKeepAliveRaces",) if name == "errorRate" else ()
-        return ("during", "atMost or atLeast"), ("relativeTo", *endpoint, *races)
+        return ("during", "atMost or atLeast"), ("relativeTo", *endpoint)
     return (), ("of",) if name in INVARIANTS else ()
 
 

@@ -41,15 +41,13 @@ class JudgedRun(NamedTuple):
 
 @dataclass(frozen=True)
 class Comparison:
-    """Decides a check by an upper bound, `atMost`, on a figure of `during` relative to `relativeTo`."""
+    """Decides a check by an upper bound, `atMost`, on a figure of `during` relative to `relativeTo`.
+
+    A check without an `example` chooses its bound and its periods itself, and so takes no fields.
+    """
 
     run: Callable[[ExpectEntry, JudgedRun], CheckRecord]
     """Evaluates an entry of `spec.expect`. The judge turns a pass into unknown if the run was aborted."""
-    example_bound: str | None = None
-    """A bound that a healthy system keeps, for messages and the reference.
-
-    None for a check that chooses its bound and its periods itself, and so takes no fields.
-    """
     healthy_bound: ClassVar[str] = "atMost"
 
 

@@ -1,24 +1,15 @@
 """Looks up the declaration of any check, the judge's or a system's, to get its question and phrases."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.judge.checks.general import CHECKS
-from faultlab_operator.judge.invariants import INVARIANTS
-from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.judge.invariants import INVARIANTS, collect_system_checks
+from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.checks import Check, Measure, make_default_phrases
 
-
-def _collect_system_measures() -> dict[str, Check[Measure]]:
-    """Returns the checks of all kinds of system that a `Measure` decides, by name."""
-    measures: dict[str, Check[Measure]] = {}
-    for system in SYSTEMS.values():
-        measures.update(system.checks.decided_by(Measure))
-    return measures
-
-
-SYSTEM_MEASURES: Final[Mapping[str, Check[Measure]]] = _collect_system_measures()
+SYSTEM_MEASURES: Final[Mapping[str, Check[Measure]]] = collect_system_checks(Measure)
 """The measures of all system kinds, by name."""
 ANOMALIES: Final[Mapping[str, str]] = {check.anomaly: name for name, check in CHECKS.items() if check.anomaly}
 """Maps each anomaly of `CHECKS` to the check that finds it."""
@@ -42,6 +33,20 @@ def find_check_for_anomaly(anomaly: str) -> str:
     """Returns the name of the check whose violation is this anomaly, or else the anomaly's name."""
     checks = (*CHECKS.values(), *INVARIANTS.values())
     return next((check.name for check in checks if check.anomaly == anomaly), anomaly)
+
+
+def get_check_name(entry: ExpectEntry) -> str:
+    """Returns the name of the entry's check, or of the check that finds the entry's anomaly."""
+    return find_check_for_anomaly(entry.anomaly) if entry.anomaly else str(entry.check)
+
+
+def list_default_checks(fault_kinds: Collection[str]) -> list[str]:
+    """Returns the names of the checks that a search expects of any service under these kinds of fault."""
+    return [
+        check.name
+        for check in CHECKS.values()
+        if check.is_default and not any(kind in fault_kinds for kind in check.spared_by)
+    ]
 
 
 def explain_check(record: CheckRecord) -> str:

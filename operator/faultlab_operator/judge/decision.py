@@ -13,8 +13,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from faultlab.contract.run import CheckRecord, Verdict
-from faultlab_operator.judge.checks.general import CheckContext
-from faultlab_operator.judge.doubts import ABORTED, IDLE_LINKS, IDLE_TARGET, ONLY_AT_START, Reason
+from faultlab_operator.judge.check_registry import get_check_name, get_declaration
+from faultlab_operator.judge.checks.context import CheckContext
+from faultlab_operator.judge.checks.general import CHECKS
+from faultlab_operator.judge.doubts import ABORTED, IDLE_LINKS, IDLE_TARGET, ONLY_AT_START, Doubt, Reason
 from faultlab_operator.judge.expectations import check_expectations, is_proof
 from faultlab_operator.judge.fault_hooks import find_kind_doubts
 from faultlab_operator.judge.linearizability import Checker
@@ -24,16 +26,8 @@ from faultlab_operator.judge.power_failures import find_power_failure_doubts
 from faultlab_operator.judge.replaced_pods import find_unrecovered_faults
 from faultlab_operator.judge.starvation import find_busy_machine_doubts
 from faultlab_operator.judge.steady.audits import check_audits
-from faultlab_operator.judge.steady.catalog import (
-    AUDIT,
-    NO_WRONG_RESPONSES,
-    RECOVERED,
-    SERVICE_CHECK_NAMES,
-    resolve_check_name,
-)
-from faultlab_operator.judge.steady.state import SteadyState
+from faultlab_operator.judge.steady.catalog import AUDIT, RECOVERED
 from faultlab_operator.judge.steady.unready import find_unready_doubts
-from faultlab_operator.judge.steady.wrong_responses import can_reject_responses
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.traffic import find_idle_target_doubts
 from faultlab_operator.judge.validity import find_invalidity_reasons
@@ -75,7 +69,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     )
     audits = check_audits(measured, subject.steady_state, doubts) + check_client_assertions(measured.run)
     findings = CheckContext(measured, subject.durations, subject.steady_state, checker, deadline, audits)
-    checks = check_expectations(_collect_expectations(record, subject.steady_state), findings)
+    checks = check_expectations(_collect_expectations(findings), findings)
     # Audits count even if the scenario does not list them among its expectations.
     if not any(check.check == AUDIT.name for check in checks):
         checks += audits
@@ -90,17 +84,19 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     )
 
 
-def _collect_expectations(record: RunRecord, steady: SteadyState) -> list[ExpectEntry]:
-    """Returns the scenario's expectations, and those that every scenario has implicitly.
+def _collect_expectations(findings: CheckContext) -> list[ExpectEntry]:
+    """Returns the scenario's expectations, and those that the run has implicitly.
 
-    A removed pod must get a Ready successor, and a Locust file must accept each response with a 2xx status.
+    A removed pod must get a Ready successor, and a check's rule may say that the run implies it.
     """
+    record = findings.measured.record
     expect = list(record.scenario_spec.expect)
-    listed = set(map(resolve_check_name, expect))
+    listed = set(map(get_check_name, expect))
     if RECOVERED not in listed and find_unrecovered_faults(record):
         expect.append(ExpectEntry(check=RECOVERED))
-    if NO_WRONG_RESPONSES.name not in listed and can_reject_responses(steady.requests):
-        expect.append(ExpectEntry(check=NO_WRONG_RESPONSES.name))
+    for name, check in CHECKS.items():
+        if name not in listed and check.by.is_implied and check.by.is_implied(findings):
+            expect.append(ExpectEntry(check=name))
     return expect
 
 
@@ -114,10 +110,7 @@ def _choose_verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Se
     if any(_is_proof_in_any_run(record, check) for check in failed):
         return "Fail"
     if record.abort_reason:
-        # Other expectations may have been unmet only because the run was cut short.
-        broke_a_bound = any(check.check in SERVICE_CHECK_NAMES and not check.anomaly for check in failed)
-        was_only_aborted = all(doubt is ABORTED for doubt in invalidity)
-        return "Fail" if broke_a_bound and was_only_aborted else "Inconclusive"
+        return _choose_verdict_after_abort(failed, invalidity)
     # A run that does not count proves no unmet expectation either: the lab may have caused it.
     if invalidity:
         return "Inconclusive"
@@ -129,6 +122,18 @@ def _choose_verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Se
     if doubts or any(check.result == "unknown" for check in checks):
         return "Inconclusive"
     return "Pass"
+
+
+def _choose_verdict_after_abort(failed: Sequence[CheckRecord], invalidity: Sequence[Doubt]) -> Verdict:
+    """Returns Fail if the requests broke a bound until the abort, and nothing else invalidates the run.
+
+    Other expectations may have been unmet only because the run was cut short.
+    """
+    broke_a_bound = any(
+        get_declaration(check.check).judges_services and not check.anomaly for check in failed
+    )
+    was_only_aborted = all(doubt is ABORTED for doubt in invalidity)
+    return "Fail" if broke_a_bound and was_only_aborted else "Inconclusive"
 
 
 def _is_proof_in_any_run(record: RunRecord, failed: CheckRecord) -> bool:

@@ -14,12 +14,12 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.check_registry import (
     ANOMALIES,
     SYSTEM_MEASURES,
-    find_check_for_anomaly,
+    get_check_name,
     get_declaration,
 )
-from faultlab_operator.judge.checks.contents import downgrade_if_client_is_suspect
-from faultlab_operator.judge.checks.general import CHECKS, CheckContext, collect_system_checks
-from faultlab_operator.judge.invariants import INVARIANTS
+from faultlab_operator.judge.checks.context import CheckContext
+from faultlab_operator.judge.checks.general import CHECKS
+from faultlab_operator.judge.invariants import INVARIANTS, collect_system_checks
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.prevention import mark_prevented, was_never_tested
 from faultlab_operator.judge.steady.requests import make_printable
@@ -56,28 +56,21 @@ def check_expectations(expect: Sequence[ExpectEntry], findings: CheckContext) ->
         record = _run_check(entry, findings)
         if record is not None:
             records.append(
-                _apply_expectation(entry, record, is_preventable=_get_check_name(entry) in preventable)
+                _apply_expectation(entry, record, is_preventable=get_check_name(entry) in preventable)
             )
     for name, invariant in invariants.items():
         # An entry without `of` covers all components.
-        expected_parts = {entry.of for entry in expect if _get_check_name(entry) == name}
+        expected_parts = {entry.of for entry in expect if get_check_name(entry) == name}
         if None not in expected_parts and (unlisted := invariant.merge_unlisted(expected_parts)) is not None:
             records.append(_label_record(unlisted, name, ExpectEntry(check=name)))
     return records
 
 
-def _get_check_name(entry: ExpectEntry) -> str:
-    """Returns the name of the entry's check, or of the check that finds the entry's anomaly."""
-    return find_check_for_anomaly(entry.anomaly) if entry.anomaly else str(entry.check)
-
-
 def _run_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord | None:
     """Returns the result of the entry's check, whatever the entry expects of it; None for ALWAYS_CHECKED."""
-    name = _get_check_name(entry)
+    name = get_check_name(entry)
     if name in CHECKS:
-        return downgrade_if_client_is_suspect(
-            CHECKS[name].by.run(entry, findings), name, findings.measured.run
-        )
+        return _run_rule(msgspec.structs.replace(entry, check=name), findings)
     if name in findings.invariants:
         invariant = findings.invariants[name]
         record = invariant.merge_all() if entry.of is None else invariant.merge_component(entry.of)
@@ -86,12 +79,7 @@ def _run_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord | None
     if name in findings.measured.system_measurements:
         record = _check_measure_limit(entry, findings.measured.system_measurements[name])
         operations = findings.measured.run.operations
-        if (
-            record.result == "fail"
-            and operations
-            and name in SYSTEM_MEASURES
-            and SYSTEM_MEASURES[name].by.is_timed
-        ):
+        if record.result == "fail" and operations and SYSTEM_MEASURES[name].by.is_timed:
             under_load = [Window(operations[0].start, operations[-1].start)]
             if findings.starvation.disturbs(under_load):
                 return findings.starvation.excuse(record, under_load, "under load")
@@ -99,12 +87,27 @@ def _run_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord | None
     return None
 
 
+def _run_rule(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Returns the result of one of `CHECKS`.
+
+    If a write that the user's client called failed was read, no order explains that read. But the client may
+    have been wrong about the failure, so a search that found no order is `unknown`.
+    """
+    rule = CHECKS[str(entry.check)].by
+    record = rule.run(entry, findings)
+    contents = findings.measured.run.contents
+    if record.result == "fail" and rule.searches_order and contents and contents.failed_write_read:
+        message = f"a write that the client called failed was read, which may be why {record.message}"
+        return msgspec.structs.replace(record, result="unknown", message=message, damage=None)
+    return record
+
+
 def _apply_expectation(entry: ExpectEntry, record: CheckRecord, *, is_preventable: bool) -> CheckRecord:
     """Turns the result of a check into that of the entry, inverting it if the entry expects an anomaly.
 
     With `is_preventable`, an ordinary check that was never tested passes.
     """
-    name = _get_check_name(entry)
+    name = get_check_name(entry)
     if entry.forbidden and (record.result == "fail" or not entry.prevented_by):
         # No setting gets the credit for this anomaly's absence: its check is an ordinary one.
         entry = msgspec.structs.replace(entry, anomaly=None, check=name)
@@ -161,15 +164,16 @@ def find_expectation_errors(
         invariants.extend(system.checks.decided_by(Invariant))
         numbers.extend(system.checks.decided_by(Measure))
         history_checks.update(system.checks.decided_by(OfHistory))
+    of_systems = collect_system_checks(OfHistory)
     load_checks = (
-        *(CHECKS.keys() - collect_system_checks().keys()),
+        *(CHECKS.keys() - of_systems.keys()),
         *(name for name, check in SYSTEM_MEASURES.items() if check.by.of_load),
     )
-    check_names = [ANOMALIES.get(str(entry.anomaly), entry.check) for entry in expect]
+    check_names = list(map(get_check_name, expect))
     foreign = [
         f"expect[{index}]: no system of this scenario has the check {name}"
         for index, name in enumerate(check_names)
-        if name in collect_system_checks() and name not in history_checks
+        if name in of_systems and name not in history_checks
     ]
     without_load = [
         f"expect[{index}]: {entry.check or entry.anomaly} is judged from a load's history, and "

@@ -22,22 +22,22 @@ from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.checks import Check, Invariant, Measure, Measurement, to_check_outcome
+from faultlab_operator.systems.checks import ByT, Check, Invariant, Measure, Measurement, to_check_outcome
 from faultlab_operator.systems.contract import Judge, ReportSection, System, SystemRun
 
 MAX_OFFENDING_EVENTS = 20
 """The limit on the events kept as evidence. People read them, and the first violations are enough."""
 
 
-def _collect_invariants() -> dict[str, Check[Invariant]]:
-    """Returns the checks of all kinds of system that an `Invariant` decides, by name."""
-    invariants: dict[str, Check[Invariant]] = {}
+def collect_system_checks(decider: type[ByT]) -> dict[str, Check[ByT]]:
+    """Returns the checks of all kinds of system that have this type of decider, by name."""
+    checks: dict[str, Check[ByT]] = {}
     for system in SYSTEMS.values():
-        invariants.update(system.checks.decided_by(Invariant))
-    return invariants
+        checks.update(system.checks.decided_by(decider))
+    return checks
 
 
-INVARIANTS: Final[Mapping[str, Check[Invariant]]] = _collect_invariants()
+INVARIANTS: Final[Mapping[str, Check[Invariant]]] = collect_system_checks(Invariant)
 """The invariants of all system kinds, by name."""
 _RESULTS_WORST_FIRST: Final = ("fail", "unknown", "pass")
 """Results from worst to best; the worst counts if several systems share an invariant."""

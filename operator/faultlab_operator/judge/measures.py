@@ -163,6 +163,7 @@ _DECLARED: Final[Sequence[Check[DurationMeasure]]] = (
         measures="the time from the old leader's last successful write to a new leader's first",
         held="the takeover was fast",
         violated="the takeover was too slow",
+        depends_on_cpu=True,
         by=DurationMeasure(_measure_failover, "the failover stopped writes for"),
     ),
     Check(
@@ -172,6 +173,7 @@ _DECLARED: Final[Sequence[Check[DurationMeasure]]] = (
         measures="the longest time without a successful write that overlaps a fault",
         held="the outage was short",
         violated="the outage was too long",
+        depends_on_cpu=True,
         by=DurationMeasure(_measure_unavailability, "the longest outage lasted"),
     ),
 )

@@ -20,7 +20,6 @@ from faultlab_operator.judge.steady.catalog import (
     RECOVERED,
     RESTARTS,
     STEADY_CHECKS,
-    WORK_RESUMES,
 )
 from faultlab_operator.resources.base import Model, OneOf, Rule, pattern_field
 from faultlab_operator.resources.duration import ADVICE, Duration, get_cel_pattern
@@ -59,7 +58,9 @@ _BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_DURATION_CHECKS, 
 MAX_BASELINE_LINKS: Final = 32
 _NUMBER: Final = r"^[0-9]{1,6}([.][0-9]{1,6})?$"
 _FIGURES: Final = [name for name in {**FIGURES, **STEADY_CHECKS} if name != RECOVERED]
-_BOUNDED_FAULT_CHECKS: Final = {name: check for name, check in FAULT_CHECKS.items() if check.by.example_bound}
+_BOUNDED_FAULT_CHECKS: Final = {
+    name: check.example["atMost"] for name, check in FAULT_CHECKS.items() if check.example
+}
 _OVER_PERIODS: Final = [*_FIGURES, *POD_CHECKS, *_BOUNDED_FAULT_CHECKS]
 
 PeriodName = Annotated[
@@ -77,6 +78,16 @@ def _cel_is_one_of(checks: Sequence[str]) -> str:
     anomalies = [anomaly for anomaly, check in CHECK_BY_ANOMALY.items() if check in checks]
     return (
         f"(has(self.check) ? self.check in {list(checks)} : has(self.anomaly) && self.anomaly in {anomalies})"
+    )
+
+
+def _restrict_option(field: str) -> Rule:
+    """Returns the rule that allows an optional field only for the checks whose `options` have it."""
+    declared = (*STEADY_CHECKS.values(), NO_LEAKS, *AFTERMATH_CHECKS.values())
+    names = [check.name for check in declared if field in check.options]
+    return Rule(
+        f"!has(self.{field}) || {_cel_is_one_of(names)}",
+        f"{field} belongs to check: {' or '.join(names)}: leave it out here",
     )
 
 
@@ -265,9 +276,9 @@ class Expectation(Model):
             Rule(
                 f"!{_cel_is_one_of([name])} || (has(self.atMost) && !has(self.atLeast))",
                 "this check takes an upper bound only: write for example "
-                f'{{check: {name}, atMost: "{check.by.example_bound}"}}',
+                f'{{check: {name}, atMost: "{bound}"}}',
             )
-            for name, check in _BOUNDED_FAULT_CHECKS.items()
+            for name, bound in _BOUNDED_FAULT_CHECKS.items()
         ),
         Rule(
             (
@@ -281,22 +292,7 @@ class Expectation(Model):
             f"!has(self.endpoint) || {_cel_is_one_of(list(STEADY_CHECKS))}",
             f"endpoint belongs to the checks {', '.join(STEADY_CHECKS)}: leave it out here",
         ),
-        Rule(
-            f"!has(self.ignoreKeepAliveRaces) || {_cel_is_one_of(['errorRate'])}",
-            "ignoreKeepAliveRaces belongs to check: errorRate: leave it out here",
-        ),
-        Rule(
-            "!(has(self.tolerance) || has(self.drainTimeout)) || "
-            f"(!has(self.tolerance) && has(self.check) && self.check in {list(AFTERMATH_CHECKS)}) || "
-            f"(has(self.check) && self.check == '{NO_LEAKS.name}') || "
-            f"(has(self.anomaly) && self.anomaly == '{NO_LEAKS.anomaly}')",
-            f"tolerance and drainTimeout belong to check: {NO_LEAKS.name}, and drainTimeout also to "
-            "workResumes and errorsStop: leave them out here",
-        ),
-        Rule(
-            f"!has(self.baseline) || (has(self.check) && self.check == '{WORK_RESUMES.name}')",
-            f"baseline belongs to check: {WORK_RESUMES.name}: leave it out here",
-        ),
+        *map(_restrict_option, ("ignoreKeepAliveRaces", "tolerance", "drainTimeout", "baseline")),
     )
 
     def to_entry(self) -> ExpectEntry:

@@ -10,7 +10,7 @@ from typing import Any, Final
 from faultlab_kube.objects import get_phase
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Cache
-from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, find_check_for_anomaly
+from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_check_name
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.scenario.manifests import get_loaded_system, get_own_systems
@@ -89,7 +89,7 @@ def _find_cause(scenario: Scenario, cache: Cache, other_spec: Mapping[str, Any])
     if shared := SYSTEMS[key.kind].clients.shared_by_loads(spec):
         return f"all loads on the {key.kind} share {shared}"
     for entry in scenario.spec.expectations:
-        check = entry.check or find_check_for_anomaly(str(entry.anomaly))
+        check = get_check_name(entry.to_entry())
         if check in _CHECKS_OF_ALL_WORK:
             return f"the check {check} measures the members, which work for both loads"
     return ""

@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from faultlab.contract.own_client import SPEAKS
-from faultlab_operator.judge.check_registry import ANOMALIES
-from faultlab_operator.judge.checks.contents import explain_workload_mismatch
+from faultlab.contract.own_client import CLIENT_WORKLOADS, SPEAKS
+from faultlab_operator.judge.check_registry import get_check_name, get_declaration
+from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, explain_missing_client
 from faultlab_operator.loads.own_code import describe_protocol_mismatch
 from faultlab_operator.scenario.resource import ScenarioSpec
 
@@ -38,7 +38,16 @@ def find_client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> 
         yield problem
         return
     for index, entry in enumerate(spec.expect or ()):
-        if problem := explain_workload_mismatch(
-            ANOMALIES.get(str(entry.anomaly)) or str(entry.check), spec.load.workload
-        ):
+        if problem := _explain_workload_mismatch(get_check_name(entry.to_entry()), spec.load.workload):
             yield f"expect[{index}]: {problem}"
+
+
+def _explain_workload_mismatch(name: str, workload: str | None) -> str:
+    """Returns why a load with this `workload` cannot decide the check, or an empty string if it can."""
+    if workload is None:
+        return explain_missing_client(CONTENT_CHECKS[name]) if name in CONTENT_CHECKS else ""
+    fitting = get_declaration(name).workloads
+    if fitting is None or workload in fitting:
+        return ""
+    instead = ", ".join(CLIENT_WORKLOADS[workload].checks)
+    return f"the workload {workload} cannot show {name}: write for example {instead}"

@@ -1,15 +1,16 @@
 """How a check is declared, and what its function returns.
 
 Every check, whether a system's or the judge's, is one `Check`. It holds the texts that readers see and, in
-`by`, the way in which the check is decided.
+`by`, the way in which the check is decided. Validation, the reference, `faultlab explain` and `faultlab find`
+take what they know about a check from its declaration.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, Literal, NamedTuple, TypeVar
 
 from faultlab.contract.run import CheckRecord, RunEvent
-from faultlab.contract.summary import Damage, Figure
+from faultlab.contract.summary import Damage, Figure, Unit
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.system_run import SystemRun
@@ -114,6 +115,15 @@ class Measure(NamedTuple):
     """Whether the number depends on how fast the members run, so that a busy machine can spoil it."""
 
 
+class Wording(NamedTuple):
+    """How a summary states the value of a figure that a check bounds."""
+
+    label: str
+    unit: Unit
+    clause: str
+    """A template with the placeholders `value` and `requests`. The latter may also be "operations"."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class Check(Generic[ByT]):
     """A property that a run can confirm or violate, with all the texts that readers see about it."""
@@ -134,12 +144,41 @@ class Check(Generic[ByT]):
     """Sentences for the reference, where the question leaves something open, such as the unit of a bound."""
     measures: str = ""
     """The quantity that is compared with the check's bound, such as `the number of voting members`."""
+    wording: Wording | None = None
+    """Needed if the check bounds a figure of a period."""
+
+    subject: Literal["store", "service", "any"] = "store"
+    """What the check can judge: the operations on a store or lock, the requests to a service, or both."""
+    workloads: tuple[str, ...] | None = None
+    """The workloads of a user's own client that can show a violation; None if all can."""
+    options: tuple[str, ...] = ()
+    """The optional fields of an entry of `expect`, besides those that every check of its family takes."""
+    example: Mapping[str, str] | None = None
+    """The fields of an entry of `expect` that a healthy system meets, for the reference."""
+    depends_on_cpu: bool = False
+    """Whether a busy machine can spoil the result, so that the run must watch for that."""
+
+    rule: str = ""
+    """Why a violation is a failure, in a sentence or two. `faultlab find` prints it with a finding."""
+    remedy: str = ""
+    """What usually repairs a violation, in a sentence or two. It goes with `rule`."""
+    severity: int = 0
+    """Orders a run's violations in a finding, the highest first. Safety violations come before all."""
+    is_default: bool = False
+    """Whether `faultlab find` expects the check, without further fields, in each experiment on a service."""
+    spared_by: tuple[str, ...] = ()
+    """The kinds of fault, such as `ClockFault`, under which the check is no default."""
 
     def __post_init__(self) -> None:
-        if missing := [
-            field for field in ("name", "question", "held", "violated") if not getattr(self, field)
-        ]:
+        needed = ["name", "question", "held", "violated"]
+        if self.rule or self.remedy:
+            needed += ["rule", "remedy"]
+        if missing := [field for field in needed if not getattr(self, field)]:
             raise ValueError(f"the check {self.name!r} needs words for: {', '.join(missing)}")
+
+    @property
+    def judges_services(self) -> bool:
+        return self.subject != "store"
 
     @property
     def invariant(self) -> bool:

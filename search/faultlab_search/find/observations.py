@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
+from math import inf
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
@@ -14,6 +15,7 @@ from faultlab_cli.runs.causes import describe_lead, describe_load_exception
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.judge.expectations import is_proof
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
@@ -22,11 +24,7 @@ from faultlab_operator.judge.loaded_run import RecordedRun, load_run
 from faultlab_operator.judge.steady.catalog import (
     AFTERMATH_CHECKS,
     MIN_REQUESTS,
-    NO_FALSE_REJECTIONS,
-    NO_WRONG_RESPONSES,
     OBSERVATION_S,
-    RECOVERED,
-    RESTARTS,
     WORK_RESUMES,
 )
 from faultlab_operator.judge.steady.evidence import describe_problems
@@ -41,16 +39,6 @@ from faultlab_operator.runs.resource_usage import Resource
 from faultlab_operator.runs.scenario_spec import ExpectEntry, LinkRate
 
 MAX_BOUNDED_ENDPOINTS: Final = 5
-_SEVERITY: Final = (
-    NO_WRONG_RESPONSES.name,
-    RESTARTS,
-    RECOVERED,
-    *AFTERMATH_CHECKS,
-    NO_FALSE_REJECTIONS.name,
-    NO_LEAKS.name,
-    "amplification",
-)
-"""The checks that come after safety violations and before all other bounds, the worst first."""
 UNRECOVERED_DOUBTS: Final = frozenset(
     doubt.name for doubt in (doubts.MEMBER_NOT_SERVING, doubts.POD_UNREADY, doubts.ENDPOINT_STILL_FAILING)
 )
@@ -336,11 +324,9 @@ def _list_open_checks(verdict: VerdictDocument) -> list[CheckRecord]:
     return unmet
 
 
-def _rank_severity(check: CheckRecord) -> int:
+def _rank_severity(check: CheckRecord) -> float:
     """Returns a sort key that puts safety violations first, and bounds on errors and latency last."""
-    if is_proof(check):
-        return -1
-    return _SEVERITY.index(check.check) if check.check in _SEVERITY else len(_SEVERITY)
+    return -inf if is_proof(check) else -get_declaration(check.check).severity
 
 
 def _estimate_seconds_per_fault(run: RecordedRun, sent: Counter[str | None], before: Window) -> float:

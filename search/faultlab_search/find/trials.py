@@ -13,6 +13,7 @@ from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
 from faultlab_operator.faults.shapes import CLOCK_SKEW, NO_ERRORS
+from faultlab_operator.judge.check_registry import list_default_checks
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
@@ -20,7 +21,6 @@ from faultlab_operator.judge.steady.catalog import (
     AFTERMATH_CHECKS,
     ERRORS_STOP,
     MIN_REQUESTS,
-    NO_FALSE_REJECTIONS,
     OBSERVATION_S,
     RECOVERED,
     RESTARTS,
@@ -354,9 +354,8 @@ class TrialBuilder:
         if experiment.is_optional:
             defaults.append(NO_ERRORS)
         if self._is_service:
-            # A token rightly expires when a clock jumps, and a skew has a stricter bound of its own.
-            if not any(entry["fault"]["kind"] == "ClockFault" for entry in experiment.timeline):
-                defaults.append({"check": NO_FALSE_REJECTIONS.name})
+            fault_kinds = {entry["fault"]["kind"] for entry in experiment.timeline}
+            defaults += [{"check": name} for name in list_default_checks(fault_kinds)]
             defaults.append(self._expect_work(experiment))
             if not (self.control and self.control.withheld_logs):
                 defaults.append({"check": ERRORS_STOP.name})

@@ -1924,13 +1924,16 @@ spec:
                   - message: 'ignoreKeepAliveRaces belongs to check: errorRate: leave it out here'
                     rule: '!has(self.ignoreKeepAliveRaces) || (has(self.check) ? self.check in [''errorRate'']
                       : has(self.anomaly) && self.anomaly in [''errorRateTooHigh''])'
-                  - message: 'tolerance and drainTimeout belong to check: noLeaks, and drainTimeout also
-                      to workResumes and errorsStop: leave them out here'
-                    rule: '!(has(self.tolerance) || has(self.drainTimeout)) || (!has(self.tolerance) &&
-                      has(self.check) && self.check in [''workResumes'', ''errorsStop'']) || (has(self.check)
-                      && self.check == ''noLeaks'') || (has(self.anomaly) && self.anomaly == ''resourceLeak'')'
+                  - message: 'tolerance belongs to check: noLeaks: leave it out here'
+                    rule: '!has(self.tolerance) || (has(self.check) ? self.check in [''noLeaks''] : has(self.anomaly)
+                      && self.anomaly in [''resourceLeak''])'
+                  - message: 'drainTimeout belongs to check: noLeaks or workResumes or errorsStop: leave
+                      it out here'
+                    rule: '!has(self.drainTimeout) || (has(self.check) ? self.check in [''noLeaks'', ''workResumes'',
+                      ''errorsStop''] : has(self.anomaly) && self.anomaly in [''resourceLeak''])'
                   - message: 'baseline belongs to check: workResumes: leave it out here'
-                    rule: '!has(self.baseline) || (has(self.check) && self.check == ''workResumes'')'
+                    rule: '!has(self.baseline) || (has(self.check) ? self.check in [''workResumes''] :
+                      has(self.anomaly) && self.anomaly in [])'
                 maxItems: 16
                 minItems: 1
                 type: array

@@ -183,5 +183,10 @@ AMPLIFICATION: Final[Check[Comparison]] = Check(
     held="callers did not multiply their calls",
     violated="callers multiplied their calls",
     anomaly="amplificationTooHigh",
-    by=Comparison(_check_amplification, example_bound="1.5"),
+    subject="any",
+    rule="Extra calls, from retries or a cache that no longer fills, overload a dependency that is failing.",
+    remedy="Retry at one layer only, with a budget and exponential backoff, and serve stale cache entries.",
+    severity=10,
+    example={"atMost": "1.5"},
+    by=Comparison(_check_amplification),
 )

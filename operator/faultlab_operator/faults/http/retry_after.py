@@ -116,5 +116,8 @@ RETRY_AFTER_HONORED: Final[Check[Comparison]] = Check(
     "request must not rise before then.",
     held="callers did not retry too early",
     violated="callers retried too early",
+    subject="any",
+    rule="A caller that is rate-limited must wait before it calls again.",
+    remedy="Wait for the time in Retry-After, or pass the error on.",
     by=Comparison(_check_retry_after),
 )

@@ -2,12 +2,12 @@
 
 import math
 import time
-from collections.abc import Sequence
-from typing import Final, Literal
+from collections.abc import Callable, Sequence
+from typing import Final, Literal, NamedTuple
 
 import msgspec
 
-from faultlab.checker.consistency import ConsistencyResult, check_consistency
+from faultlab.checker.consistency import CONSISTENCY_MODELS, ConsistencyResult, check_consistency
 from faultlab.checker.consistency.steps import describe_operation
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
@@ -20,44 +20,136 @@ from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.systems.checks import Check
 from faultlab_operator.systems.damage import counted_damage
 
 _RESULTS: dict[str, Literal["pass", "fail"]] = {"valid": "pass", "invalid": "fail"}
 _SHARE_OF_TIME = 0.5
 """The share of the remaining time that one model may use. It must leave time for the checks after it."""
-_COUNTABLE_MODELS: Final = {
-    "readYourWrites": (
-        find_reads_missing_own_writes,
-        "read missed its client's own write",
-        "reads missed their client's own write",
-    ),
-    "monotonicReads": (
-        find_non_monotonic_reads,
-        "read was older than one that its client had made before",
-        "reads were older than one that their client had made before",
-    ),
-}
-"""The models whose violations can be counted.
 
-Each has a function that finds them, and the text that follows their number in the singular and the plural.
-"""
-_COUNT_FIGURES: Final = {
-    "readYourWrites": ("ownWritesMissed", "Reads without the client's own write"),
-    "monotonicReads": ("ownReadsUndone", "Reads older than the client's earlier one"),
-}
-_FIRST_PROOF_CLAUSES: Final = {
-    "sequential": "read fits no order that all clients share",
-    "causalConvergence": "read fits no causal order that all clients share",
-    "causalMemory": "client's reads fit no single causal order",
-    "causal": "client saw an effect without its cause",
-    "session": "read broke a session guarantee",
-    "monotonicWrites": "client's writes were seen out of order",
-    "writesFollowReads": "write was seen without what its writer had read",
-    "readAtomic": "transaction was missed or seen in part",
-    "readCommitted": "read contradicts the order of commits",
-}
-"""The text that follows "at least 1" for the models whose search stops at the first violation."""
-STOP_AT_FIRST_PROOF: Final = frozenset({"linearizable", *_FIRST_PROOF_CLAUSES})
+
+class ReadCount(NamedTuple):
+    """How to count the reads that violate a model, although the checker stops at the first."""
+
+    find: Callable[[Sequence[Operation]], list[Operation]]
+    plural: str
+    """The text that follows their number if that is not 1."""
+    figure: str
+    label: str
+
+
+class ModelRule(NamedTuple):
+    """Sizes the damage when the checker refutes a consistency model."""
+
+    singular: str
+    """The text that follows "at least 1". Empty for `eventual`, whose damage is a number of keys."""
+    count: ReadCount | None = None
+
+
+def _declare(name: str, held: str, violated: str, by: ModelRule) -> Check[ModelRule]:
+    """Returns the check for one of the checker's consistency models."""
+    return Check(
+        name=name,
+        question=CONSISTENCY_MODELS[name].question,
+        held=held,
+        violated=violated,
+        anomaly=f"{name}Violated",
+        workloads=("register", "list-append"),
+        by=by,
+    )
+
+
+_DECLARED: Final = (
+    _declare(
+        "sequential",
+        "all clients saw one order",
+        "no single order explains what clients saw",
+        ModelRule("read fits no order that all clients share"),
+    ),
+    _declare(
+        "causalConvergence",
+        "all clients saw one causal order",
+        "clients saw no common causal order",
+        ModelRule("read fits no causal order that all clients share"),
+    ),
+    _declare(
+        "causalMemory",
+        "each client saw one causal order",
+        "a client saw no consistent causal order",
+        ModelRule("client's reads fit no single causal order"),
+    ),
+    _declare(
+        "causal",
+        "causes were seen before their effects",
+        "an effect was seen without its cause",
+        ModelRule("client saw an effect without its cause"),
+    ),
+    _declare(
+        "session",
+        "all session guarantees held",
+        "a session guarantee was broken",
+        ModelRule("read broke a session guarantee"),
+    ),
+    _declare(
+        "readYourWrites",
+        "clients saw their own writes",
+        "a client missed its own write",
+        ModelRule(
+            "read missed its client's own write",
+            ReadCount(
+                find_reads_missing_own_writes,
+                "reads missed their client's own write",
+                "ownWritesMissed",
+                "Reads without the client's own write",
+            ),
+        ),
+    ),
+    _declare(
+        "monotonicReads",
+        "reads never went back",
+        "a client's reads went back",
+        ModelRule(
+            "read was older than one that its client had made before",
+            ReadCount(
+                find_non_monotonic_reads,
+                "reads were older than one that their client had made before",
+                "ownReadsUndone",
+                "Reads older than the client's earlier one",
+            ),
+        ),
+    ),
+    _declare(
+        "monotonicWrites",
+        "writes were seen in order",
+        "a client's writes were seen out of order",
+        ModelRule("client's writes were seen out of order"),
+    ),
+    _declare(
+        "writesFollowReads",
+        "writes followed what their writers had read",
+        "a write overtook its cause",
+        ModelRule("write was seen without what its writer had read"),
+    ),
+    _declare(
+        "eventual", "all members ended with the same data", "members ended with different data", ModelRule("")
+    ),
+    _declare(
+        "readAtomic",
+        "transactions were seen whole",
+        "a transaction was missed or seen in part",
+        ModelRule("transaction was missed or seen in part"),
+    ),
+    _declare(
+        "readCommitted",
+        "only committed data was read",
+        "a read contradicts the order of commits",
+        ModelRule("read contradicts the order of commits"),
+    ),
+)
+MODEL_CHECKS: Final = {check.name: check for check in _DECLARED}
+STOP_AT_FIRST_PROOF: Final = frozenset(
+    {"linearizable", *(check.name for check in _DECLARED if check.by.singular and not check.by.count)}
+)
 """The checks whose damage is dated by a single instance, however many there are."""
 
 
@@ -88,11 +180,8 @@ def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None,
         "premises": msgspec.to_builtins(list(outcome.premises)),
     }
     result = _RESULTS.get(outcome.result) or "unknown"
-    counted_reads = (
-        _COUNTABLE_MODELS[model][0](run.operations)
-        if model in _COUNTABLE_MODELS and result != "unknown"
-        else []
-    )
+    count = MODEL_CHECKS[model].by.count
+    counted_reads = count.find(run.operations) if count and result != "unknown" else []
     return CheckRecord(
         model,
         result,
@@ -128,10 +217,10 @@ def _build_figures(outcome: ConsistencyResult, counted_reads: int) -> tuple[Figu
     """Returns the number of diverged keys or violating reads as a figure, if there is a usable count."""
     if outcome.consistency == "eventual":
         return (Figure("keysDiverged", "Keys that differ in the end", outcome.diverged_keys, harm=True),)
+    count = MODEL_CHECKS[outcome.consistency].by.count
     # The count is a lower bound, so a zero beside a violation would mislead.
-    if outcome.consistency in _COUNT_FIGURES and bool(counted_reads) == (outcome.result == "invalid"):
-        name, label = _COUNT_FIGURES[outcome.consistency]
-        return (Figure(name, label, counted_reads, harm=True),)
+    if count and bool(counted_reads) == (outcome.result == "invalid"):
+        return (Figure(count.figure, count.label, counted_reads, harm=True),)
     return ()
 
 
@@ -142,12 +231,11 @@ def _measure_damage(outcome: ConsistencyResult, counted_reads: Sequence[Operatio
         return counted_damage(outcome.diverged_keys, f"key {ended}", f"keys {ended}")
     # The violation is complete once the last operation of its proof has begun.
     starts_ns = [max((operation.start for operation in outcome.window), default=None)]
-    if outcome.consistency in _COUNTABLE_MODELS:
-        _, singular, plural = _COUNTABLE_MODELS[outcome.consistency]
-        starts_ns = [read.start for read in counted_reads] or starts_ns
-    else:
-        singular = plural = _FIRST_PROOF_CLAUSES[outcome.consistency]
-    return counted_damage(len(starts_ns), singular, plural, starts_ns, at_least=True)
+    starts_ns = [read.start for read in counted_reads] or starts_ns
+    singular, count = MODEL_CHECKS[outcome.consistency].by
+    return counted_damage(
+        len(starts_ns), singular, count.plural if count else singular, starts_ns, at_least=True
+    )
 
 
 def _find_last_heal_ns(record: RunRecord) -> float:

@@ -1,16 +1,9 @@
-"""The checks of what a set, a queue or a log returned, and which checks fit which workload. Pure."""
+"""The checks of what a set, a queue or a log returned. Pure."""
 
-from collections.abc import Collection
 from typing import Final, NamedTuple
 
-from msgspec.structs import replace
-
-from faultlab.checker.consistency import CONSISTENCY_MODELS
-from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
 from faultlab.text import join_names
-from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS
-from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
 from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
 from faultlab_operator.judge.linearizability import serialize_operation
@@ -23,7 +16,6 @@ from faultlab_operator.systems.damage import counted_damage
 class ContentsRule(NamedTuple):
     """Decides a check from what the user's own client found in the store."""
 
-    workloads: tuple[str, ...]
     singular: str
     """The text that follows the number of violations if that is 1."""
     plural: str
@@ -43,8 +35,8 @@ CONTENT_CHECKS: Final = {
             held="every value had been written",
             violated="the store returned values that nobody had written",
             anomaly="unexpectedValues",
+            workloads=_COLLECTION_WORKLOADS,
             by=ContentsRule(
-                _COLLECTION_WORKLOADS,
                 "value was read but never written",
                 "values were read but never written",
             ),
@@ -56,9 +48,8 @@ CONTENT_CHECKS: Final = {
             held="no value was duplicated",
             violated="values appeared more than once",
             anomaly="duplicatedValues",
-            by=ContentsRule(
-                _COLLECTION_WORKLOADS, "value appeared more than once", "values appeared more than once"
-            ),
+            workloads=_COLLECTION_WORKLOADS,
+            by=ContentsRule("value appeared more than once", "values appeared more than once"),
         ),
         Check(
             name=OFFSETS,
@@ -67,7 +58,8 @@ CONTENT_CHECKS: Final = {
             held="each offset held one message",
             violated="offsets held different messages",
             anomaly="offsetReused",
-            by=ContentsRule(("log",), "message took another's offset", "messages took the offsets of others"),
+            workloads=("log",),
+            by=ContentsRule("message took another's offset", "messages took the offsets of others"),
         ),
         Check(
             name=LOG_ORDER,
@@ -76,38 +68,19 @@ CONTENT_CHECKS: Final = {
             held="no poll skipped a message",
             violated="operations skipped messages or went back",
             anomaly="logOutOfOrder",
+            workloads=("log",),
             by=ContentsRule(
-                ("log",),
                 "operation skipped a message or went back",
                 "operations skipped messages or went back",
             ),
         ),
     )
 }
-_ORDER_CHECK_WORKLOADS: Final[dict[str, Collection[str]]] = {
-    **dict.fromkeys(CONSISTENCY_MODELS, ("register", "list-append")),
-    **dict.fromkeys(LEVEL_CHECKS, ("list-append",)),
-    **dict.fromkeys(("linearizable", "promisedReads"), ("register",)),
-}
-"""The checks that search for an order of operations, each with the workloads that it fits."""
-_WORKLOADS_BY_CHECK: Final[dict[str, Collection[str]]] = {
-    **_ORDER_CHECK_WORKLOADS,
-    **{name: check.by.workloads for name, check in CONTENT_CHECKS.items()},
-    **dict.fromkeys(ISOLATION_CHECKS, ()),
-    "freshReads": ("set", "register", "list-append"),
-}
-"""The workloads that each check fits. Checks that are not listed fit every workload."""
 
 
-def explain_workload_mismatch(name: str, workload: str | None) -> str:
-    """Returns why a load with this `workload` cannot decide the check, or an empty string if it can."""
-    if workload is None:
-        needed = join_names(CONTENT_CHECKS[name].by.workloads) if name in CONTENT_CHECKS else ""
-        return needed and f"{name} is for your own client, and its workloads {needed}"
-    if workload in _WORKLOADS_BY_CHECK.get(name, CLIENT_WORKLOADS):
-        return ""
-    instead = ", ".join(CLIENT_WORKLOADS[workload].checks)
-    return f"the workload {workload} cannot show {name}: write for example {instead}"
+def explain_missing_client(check: Check[ContentsRule]) -> str:
+    """Returns why a load without the user's own client cannot decide one of `CONTENT_CHECKS`."""
+    return f"{check.name} is for your own client, and its workloads {join_names(check.workloads or ())}"
 
 
 def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
@@ -116,9 +89,9 @@ def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckR
     The result is also `unknown` if there is a `gap_ns`, from which operations may be missing, such as the
     write of a value that was read.
     """
-    if run.contents is None:
-        return CheckRecord(name, "unknown", 0, 0.0, explain_workload_mismatch(name, None), exercised=False)
     check = CONTENT_CHECKS[name]
+    if run.contents is None:
+        return CheckRecord(name, "unknown", 0, 0.0, explain_missing_client(check), exercised=False)
     violations = run.contents.violations.get(name)
     rule = check.by
     if gap_ns is not None:
@@ -130,19 +103,3 @@ def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckR
     return convert_outcome_to_record(
         check, outcome, 0.0, "operation", {"operations": list(map(serialize_operation, violations.proof))}
     )
-
-
-def downgrade_if_client_is_suspect(record: CheckRecord, name: str, run: RecordedRun) -> CheckRecord:
-    """Turns a failed order check into `unknown` if a write that the client called failed was read.
-
-    No order explains such a read, but the client may have been wrong about the failure.
-    """
-    if (
-        record.result != "fail"
-        or name not in _ORDER_CHECK_WORKLOADS
-        or run.contents is None
-        or not run.contents.failed_write_read
-    ):
-        return record
-    message = f"a write that the client called failed was read, which may be why {record.message}"
-    return replace(record, result="unknown", message=message, damage=None)

@@ -1,100 +1,55 @@
-"""Declares the checks that apply to any system, and how each is decided from the findings of a run."""
+"""The table of the checks that a scenario can expect of any store or service, and how each is decided.
 
-from collections.abc import Callable, Mapping, Sequence
-from functools import partial
-from typing import Final, NamedTuple
+A new check is a `Check` in `_DECLARED`, and the function of its `ExpectationRule`. A longer one keeps both in
+a module of its own, as `steady/false_rejections.py` does. Nothing else lists the checks.
+"""
+
+from collections.abc import Mapping
+from typing import Any, Final
 
 import msgspec
 
-from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.common.formatting import format_duration, format_milliseconds, format_term_suffix
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
 from faultlab_operator.faults import FAULT_CHECKS
-from faultlab_operator.faults.verdict_hooks import Comparison
 from faultlab_operator.judge.availability import MeasuredDuration, Window
-from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
-from faultlab_operator.judge.checks.consistency import run_consistency_check
+from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD
+from faultlab_operator.judge.checks.consistency import MODEL_CHECKS, run_consistency_check
 from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_check
+from faultlab_operator.judge.checks.context import CheckContext, ExpectationRule
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS, run_level_check
 from faultlab_operator.judge.checks.system_checks import run_system_check
 from faultlab_operator.judge.fault_hooks import run_fault_check
-from faultlab_operator.judge.figures.bounds import FigureChecks
 from faultlab_operator.judge.figures.catalog import FIGURES
-from faultlab_operator.judge.invariants import check_invariants, iter_system_runs
+from faultlab_operator.judge.invariants import collect_system_checks
 from faultlab_operator.judge.leaks.check import check_leaks
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
-from faultlab_operator.judge.linearizability import Checker, HistoryChecks
-from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.aftermath import check_aftermath
 from faultlab_operator.judge.steady.audits import select_worst_audit
 from faultlab_operator.judge.steady.catalog import (
     AFTERMATH_CHECKS,
     AUDIT,
-    NO_FALSE_REJECTIONS,
-    NO_WRONG_RESPONSES,
     POD_CHECKS,
     STEADY_CHECKS,
 )
 from faultlab_operator.judge.steady.checks import can_check, check_steady_state
-from faultlab_operator.judge.steady.false_rejections import check_false_rejections
+from faultlab_operator.judge.steady.false_rejections import NO_FALSE_REJECTIONS
 from faultlab_operator.judge.steady.pod_checks import check_pods
 from faultlab_operator.judge.steady.service import check_service
-from faultlab_operator.judge.steady.state import SteadyState
-from faultlab_operator.judge.steady.wrong_responses import check_wrong_responses
+from faultlab_operator.judge.steady.wrong_responses import NO_WRONG_RESPONSES
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.errors import SpecError
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, OfHistory
 from faultlab_operator.systems.damage import counted_damage, sample_onsets
 
 MIN_ELECTION_DELAY_NS: Final = 300 * NS_PER_MS
 """A heartbeat that the machine delays by this much can start an election."""
-
-
-class CheckContext:
-    """What the checks of one run share, so that none of it is computed twice."""
-
-    def __init__(
-        self,
-        measured: Measurements,
-        times: Mapping[str, MeasuredDuration],
-        steady_state: SteadyState,
-        checker: Checker,
-        deadline: float,
-        audits: Sequence[CheckRecord] = (),
-    ) -> None:
-        """Takes `times` and `steady_state` from the run's `Subject`.
-
-        `deadline` is a value of `time.monotonic()`.
-        """
-        run = measured.run
-        self.measured = measured
-        self.times = times
-        self.steady_state = steady_state
-        self.deadline = deadline
-        self.audits = audits
-        self.history = HistoryChecks(run.history, run.record.weak_reads, checker, deadline, measured.gap_ns)
-        self.invariants = check_invariants(run.record, run.events, run.history, self.history.check_subset)
-        self.starvation = steady_state.starvation
-        self.figures = FigureChecks(run, self.starvation)
-        self.orders = EventOrders(
-            lambda: [system_run for _, _, system_run in iter_system_runs(run, measured.faults)]
-        )
-
-
-class ExpectationRule(NamedTuple):
-    """Decides a check that runs if a scenario expects it or its anomaly."""
-
-    run: Callable[[ExpectEntry, CheckContext], CheckRecord]
-    """Evaluates an entry of `spec.expect`."""
-    safety: bool = False
-    """Whether a failure of the check proves a safety violation, even in a run that is otherwise invalid."""
 
 
 def _check_linearizable(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -117,30 +72,32 @@ def _check_reads_fresh(_entry: ExpectEntry, findings: CheckContext) -> CheckReco
     return findings.measured.durability.check_reads_fresh()
 
 
-def _check_consistency_model(model: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Checks the history against the named consistency model, within the judge's deadline."""
-    return run_consistency_check(findings.measured.run, findings.deadline, findings.measured.gap_ns, model)
-
-
-def _check_isolation_anomaly(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Searches the run's transactions for the isolation anomaly that the named check is about."""
-    return run_isolation_check(findings.measured.run, findings.measured.gap_ns, name)
-
-
-def _check_isolation_level(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Checks the run's transactions against the named isolation level, within the judge's deadline."""
-    return run_level_check(findings.measured.run, findings.deadline, findings.measured.gap_ns, name)
-
-
-def _check_contents(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Runs the named check of what the clients found in the store."""
-    return run_content_check(findings.measured.run, findings.measured.gap_ns, name)
-
-
-def _run_system_history_check(name: str, _entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Runs the named check of the history that a kind of system declares."""
+def _check_consistency_model(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Checks the history against the entry's consistency model, within the judge's deadline."""
     measured = findings.measured
-    return run_system_check(measured.run, measured.faults, measured.gap_ns, name)
+    return run_consistency_check(measured.run, findings.deadline, measured.gap_ns, str(entry.check))
+
+
+def _check_isolation_anomaly(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Searches the run's transactions for the isolation anomaly that the entry is about."""
+    return run_isolation_check(findings.measured.run, findings.measured.gap_ns, str(entry.check))
+
+
+def _check_isolation_level(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Checks the run's transactions against the entry's isolation level, within the judge's deadline."""
+    measured = findings.measured
+    return run_level_check(measured.run, findings.deadline, measured.gap_ns, str(entry.check))
+
+
+def _check_contents(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Runs the entry's check of what the clients found in the store."""
+    return run_content_check(findings.measured.run, findings.measured.gap_ns, str(entry.check))
+
+
+def _run_system_history_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Runs the entry's check of the history, which a kind of system declares."""
+    measured = findings.measured
+    return run_system_check(measured.run, measured.faults, measured.gap_ns, str(entry.check))
 
 
 def _check_figure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -157,8 +114,9 @@ def _check_pod_expectation(entry: ExpectEntry, findings: CheckContext) -> CheckR
     return check_pods(entry, findings.measured.record, findings.steady_state.timeline, findings.starvation)
 
 
-def _check_for_fault(check: Check[Comparison], entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+def _check_for_fault(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Runs a check that a kind of fault declares, against the bounds of the entry."""
+    check = FAULT_CHECKS[str(entry.check)]
     return run_fault_check(check, entry, findings.measured.run, findings.steady_state.timeline)
 
 
@@ -170,16 +128,6 @@ def _check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
 def _check_aftermath(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Decides `workResumes` or `errorsStop`: whether the faults left damage that no request shows."""
     return check_aftermath(entry, findings.measured.run)
-
-
-def _check_responses(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Decides `noWrongResponses`: whether the Locust file accepted every response with a 2xx status."""
-    return check_wrong_responses(findings.steady_state.requests, findings.steady_state.timeline)
-
-
-def _check_rejections(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Decides `noFalseRejections`: whether a valid request got a 401, 403 or 404 during a fault."""
-    return check_false_rejections(findings.steady_state.requests, findings.steady_state.timeline)
 
 
 def _check_leader_changed(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -296,23 +244,13 @@ def _make_duration_damage(prefix: str, length_ms: float, measure: MeasuredDurati
     )
 
 
-def collect_system_checks() -> dict[str, Check[ExpectationRule]]:
-    """Returns all systems' checks of the clients' operations by name, each as a safety expectation."""
-    checks: dict[str, Check[ExpectationRule]] = {}
-    for system in SYSTEMS.values():
-        for name, check in system.checks.decided_by(OfHistory).items():
-            checks[name] = check.with_decider(
-                ExpectationRule(partial(_run_system_history_check, name), safety=True)
-            )
-    return checks
+def _decide_all(checks: Mapping[str, Check[Any]], rule: ExpectationRule) -> list[Check[ExpectationRule]]:
+    """Returns a family of checks, each with the same rule."""
+    return [check.with_decider(rule) for check in checks.values()]
 
 
-def _declare_model_check(name: str, held: str, violated: str) -> Check[ExpectationRule]:
-    """Returns the safety check for a consistency model, whose anomaly is named `<name>Violated`."""
-    question = CONSISTENCY_MODELS[name].question
-    by = ExpectationRule(partial(_check_consistency_model, name), safety=True)
-    return Check(name=name, question=question, held=held, violated=violated, anomaly=f"{name}Violated", by=by)
-
+HISTORY_RULE: Final = ExpectationRule(_run_system_history_check, safety=True)
+"""Decides a system's own check of the clients' operations."""
 
 _DECLARED: Final = (
     Check(
@@ -321,7 +259,8 @@ _DECLARED: Final = (
         held="every successful operation was correct",
         violated="clients got answers that cannot be correct",
         anomaly="nonLinearizable",
-        by=ExpectationRule(_check_linearizable, safety=True),
+        workloads=("register",),
+        by=ExpectationRule(_check_linearizable, safety=True, searches_order=True),
     ),
     Check(
         name="promisedReads",
@@ -329,7 +268,8 @@ _DECLARED: Final = (
         details="The history is checked at the level that the system's or the load's `reads` sets.",
         held="reads were as fresh as promised",
         violated="reads were older than promised",
-        by=ExpectationRule(_check_promised_reads, safety=True),
+        workloads=("register",),
+        by=ExpectationRule(_check_promised_reads, safety=True, searches_order=True),
     ),
     Check(
         name="acknowledgedWritesKept",
@@ -353,6 +293,7 @@ _DECLARED: Final = (
         held="no read was out of date",
         violated="reads were out of date",
         anomaly="staleRead",
+        workloads=("set", "register", "list-append"),
         by=ExpectationRule(_check_reads_fresh, safety=True),
     ),
     Check(
@@ -368,51 +309,14 @@ _DECLARED: Final = (
         held="the leader did not change",
         violated="the leader changed",
         anomaly="leaderDisrupted",
+        depends_on_cpu=True,
         by=ExpectationRule(_check_leader_unchanged),
     ),
-    *(check.with_decider(ExpectationRule(_check_duration_limit)) for check in MEASURES.values()),
-    _declare_model_check(
-        "sequential", "all clients saw one order", "no single order explains what clients saw"
-    ),
-    _declare_model_check(
-        "causalConvergence", "all clients saw one causal order", "clients saw no common causal order"
-    ),
-    _declare_model_check(
-        "causalMemory", "each client saw one causal order", "a client saw no consistent causal order"
-    ),
-    _declare_model_check(
-        "causal", "causes were seen before their effects", "an effect was seen without its cause"
-    ),
-    _declare_model_check("session", "all session guarantees held", "a session guarantee was broken"),
-    _declare_model_check("readYourWrites", "clients saw their own writes", "a client missed its own write"),
-    _declare_model_check("monotonicReads", "reads never went back", "a client's reads went back"),
-    _declare_model_check(
-        "monotonicWrites", "writes were seen in order", "a client's writes were seen out of order"
-    ),
-    _declare_model_check(
-        "writesFollowReads", "writes followed what their writers had read", "a write overtook its cause"
-    ),
-    _declare_model_check(
-        "eventual", "all members ended with the same data", "members ended with different data"
-    ),
-    _declare_model_check(
-        "readAtomic", "transactions were seen whole", "a transaction was missed or seen in part"
-    ),
-    _declare_model_check(
-        "readCommitted", "only committed data was read", "a read contradicts the order of commits"
-    ),
-    *(
-        check.with_decider(ExpectationRule(partial(_check_isolation_level, name), safety=True))
-        for name, check in LEVEL_CHECKS.items()
-    ),
-    *(
-        check.with_decider(ExpectationRule(partial(_check_isolation_anomaly, name), safety=True))
-        for name, check in ISOLATION_CHECKS.items()
-    ),
-    *(
-        check.with_decider(ExpectationRule(partial(_check_contents, name), safety=True))
-        for name, check in CONTENT_CHECKS.items()
-    ),
+    *_decide_all(MEASURES, ExpectationRule(_check_duration_limit)),
+    *_decide_all(MODEL_CHECKS, ExpectationRule(_check_consistency_model, safety=True, searches_order=True)),
+    *_decide_all(LEVEL_CHECKS, ExpectationRule(_check_isolation_level, safety=True, searches_order=True)),
+    *_decide_all(ISOLATION_CHECKS, ExpectationRule(_check_isolation_anomaly, safety=True)),
+    *_decide_all(CONTENT_CHECKS, ExpectationRule(_check_contents, safety=True)),
     Check(
         name=WALL_CLOCK_ORDER,
         question="Do the members' timestamps put every event after those that happened before it?",
@@ -421,20 +325,14 @@ _DECLARED: Final = (
         anomaly=WALL_CLOCKS_MISLEAD,
         by=ExpectationRule(lambda _, findings: findings.orders.check()),
     ),
-    *collect_system_checks().values(),
-    *(
-        check.with_decider(ExpectationRule(_check_figure))
-        for check in (*FIGURES.values(), *STEADY_CHECKS.values())
-    ),
-    *(check.with_decider(ExpectationRule(_check_pod_expectation)) for check in POD_CHECKS.values()),
-    *(
-        check.with_decider(ExpectationRule(partial(_check_for_fault, check)))
-        for check in FAULT_CHECKS.values()
-    ),
+    *_decide_all(collect_system_checks(OfHistory), HISTORY_RULE),
+    *_decide_all({**FIGURES, **STEADY_CHECKS}, ExpectationRule(_check_figure)),
+    *_decide_all(POD_CHECKS, ExpectationRule(_check_pod_expectation)),
+    *_decide_all(FAULT_CHECKS, ExpectationRule(_check_for_fault)),
     NO_LEAKS.with_decider(ExpectationRule(_check_leaks)),
-    NO_WRONG_RESPONSES.with_decider(ExpectationRule(_check_responses)),
-    NO_FALSE_REJECTIONS.with_decider(ExpectationRule(_check_rejections)),
-    *(check.with_decider(ExpectationRule(_check_aftermath)) for check in AFTERMATH_CHECKS.values()),
+    NO_WRONG_RESPONSES,
+    NO_FALSE_REJECTIONS,
+    *_decide_all(AFTERMATH_CHECKS, ExpectationRule(_check_aftermath)),
     AUDIT.with_decider(ExpectationRule(lambda _, findings: select_worst_audit(findings.audits), safety=True)),
 )
 CHECKS: Final[Mapping[str, Check[ExpectationRule]]] = {check.name: check for check in _DECLARED}

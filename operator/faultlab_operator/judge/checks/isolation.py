@@ -221,6 +221,7 @@ ISOLATION_CHECKS: Final = {
             held="no deposit overwrote another",
             violated="deposits overwrote each other",
             anomaly="lostUpdate",
+            workloads=(),
             by=PatternRule("deposits", _check_lost_updates, "P4 (lost update)", (_OVERWRITTEN, _OVERWRITTEN)),
         ),
         Check(
@@ -230,6 +231,7 @@ ISOLATION_CHECKS: Final = {
             held="every audit added up",
             violated="audits saw a transfer half done",
             anomaly="readSkew",
+            workloads=(),
             by=PatternRule(
                 "transfers", _check_read_skews, "G-single (read skew)", (_HALF_MISSED, _HALF_SEEN)
             ),
@@ -241,6 +243,7 @@ ISOLATION_CHECKS: Final = {
             held="every shift kept a doctor on call",
             violated="both doctors went off call",
             anomaly="writeSkew",
+            workloads=(),
             by=PatternRule(
                 "onCall", _check_write_skews, "G2-item (write skew)", (_STILL_ON_CALL, _STILL_ON_CALL)
             ),
@@ -252,6 +255,7 @@ ISOLATION_CHECKS: Final = {
             held="all readers saw commits in one order",
             violated="readers disagreed on the order of commits",
             anomaly="longFork",
+            workloads=(),
             by=PatternRule(
                 "independent",
                 _check_long_forks,

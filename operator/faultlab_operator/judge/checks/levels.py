@@ -56,6 +56,7 @@ LEVEL_CHECKS: Final = {
         held=f"the transactions met {title}",
         violated=f"the transactions broke {title}",
         anomaly=f"{name}Violated",
+        workloads=("list-append",),
         by=title,
     )
     for name, title in _LEVEL_TITLES.items()

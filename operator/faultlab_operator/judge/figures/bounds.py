@@ -21,7 +21,6 @@ from faultlab_operator.systems.contract import ReportSection, Sentence
 
 MARGIN_NS: Final = 500 * NS_PER_MS
 """The time left out at both ends of a period, since injecting, healing and polling all take time."""
-_CPU_SENSITIVE: Final = ("throughput", "latencyMs", "followerLag")
 _PHASES: Final = {"warmUp": "WarmUp", "settle": "Settle"}
 
 
@@ -56,7 +55,7 @@ class FigureChecks:
         is_within_bounds = float(entry.at_least or 0) <= value <= float(entry.at_most or "inf")
         message = f"{text}{ratio}; {describe_bounds(entry)} expected"
         record = CheckRecord(name, "pass" if is_within_bounds else "fail", 0, 0.0, message)
-        if not is_within_bounds and figure in _CPU_SENSITIVE:
+        if not is_within_bounds and FIGURES[figure].by.is_timed:
             for period in entry.periods:
                 windows = [Window(*_find_period_limits(self._run, period))]
                 if value and self._starvation.disturbs(windows):

@@ -13,7 +13,7 @@ from faultlab.history.table import select_started_between
 from faultlab.text import format_count
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.steady.catalog import STEADY_CHECKS
-from faultlab_operator.systems.checks import Check
+from faultlab_operator.systems.checks import Check, Wording
 
 SAMPLED_EVENT: Final = "StatusSampled"
 """The type of the event whose facts are a member's `MemberStatus.sample`."""
@@ -53,6 +53,8 @@ class PeriodFigure(NamedTuple):
     """Returns the value and a clause that states it. Raises Unmeasurable."""
     sampled: bool = False
     """Whether the operator has to record the members' samples for it."""
+    is_timed: bool = False
+    """Whether a busy machine excuses a broken bound."""
 
 
 def _measure_throughput(period: Period) -> tuple[float, str]:
@@ -145,15 +147,10 @@ def _measure_cpu_per_write(period: Period) -> tuple[float, str]:
     return cost, f"{members} used {cost:,.2f} ms of CPU per write"
 
 
-def _declare_store_check(name: str, take: Callable[[Period], tuple[float, str]]) -> Check[PeriodFigure]:
-    """Returns the steady-state check of this name, decided from the operations of a store."""
-    return STEADY_CHECKS[name].with_decider(PeriodFigure(take))
-
-
 _DECLARED: Final = (
-    _declare_store_check("throughput", _measure_throughput),
-    _declare_store_check("latencyMs", _measure_latency),
-    _declare_store_check("errorRate", _measure_error_rate),
+    STEADY_CHECKS["throughput"].with_decider(PeriodFigure(_measure_throughput, is_timed=True)),
+    STEADY_CHECKS["latencyMs"].with_decider(PeriodFigure(_measure_latency, is_timed=True)),
+    STEADY_CHECKS["errorRate"].with_decider(PeriodFigure(_measure_error_rate)),
     Check(
         name="followerLag",
         question="How many entries did the slowest follower lack?",
@@ -161,7 +158,11 @@ _DECLARED: Final = (
         measures="the number of log entries that the slowest follower lacks at the end of the period",
         held="the followers' lag was within its bounds",
         violated="the followers' lag was out of bounds",
-        by=PeriodFigure(_measure_follower_lag, sampled=True),
+        depends_on_cpu=True,
+        wording=Wording(
+            "Entries that a follower lacked", "count", "the slowest follower's lag was {value} entries"
+        ),
+        by=PeriodFigure(_measure_follower_lag, sampled=True, is_timed=True),
     ),
     Check(
         name="voters",
@@ -170,6 +171,7 @@ _DECLARED: Final = (
         measures="the number of voting members at the end of the period",
         held="the number of voters was within its bounds",
         violated="the number of voters was out of bounds",
+        wording=Wording("Voters", "count", "the number of voters was {value}"),
         by=PeriodFigure(_measure_voters, sampled=True),
     ),
     Check(
@@ -180,6 +182,7 @@ _DECLARED: Final = (
         measures="the number of bytes that members sent each other per log entry",
         held="traffic per write was within its bounds",
         violated="traffic per write was out of bounds",
+        wording=Wording("Traffic per write", "bytes", "a write caused {value} of traffic"),
         by=PeriodFigure(_measure_bytes_per_write, sampled=True),
     ),
     Check(
@@ -189,6 +192,7 @@ _DECLARED: Final = (
         measures="the members' CPU time per log entry, in milliseconds",
         held="CPU time per write was within its bounds",
         violated="CPU time per write was out of bounds",
+        wording=Wording("CPU time per write", "ms", "a write took {value} of CPU time"),
         by=PeriodFigure(_measure_cpu_per_write, sampled=True),
     ),
 )

@@ -1,39 +1,20 @@
 """Formats the measured value of a bounded figure for the summary. Pure."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from faultlab.contract.run import CheckRecord
-from faultlab.contract.summary import Damage, Figure, Unit
+from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.common.formatting import format_quantity
+from faultlab_operator.judge.figures.catalog import FIGURES
+from faultlab_operator.judge.steady.catalog import STEADY_CHECKS
 from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.systems.checks import Wording
 from faultlab_operator.systems.damage import sample_onsets
 
 _ORDINALS: Final = ("first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth")
-
-
-class _Wording(NamedTuple):
-    label: str
-    unit: Unit
-    clause: str
-    """A template with the placeholders `value` and `requests`. The latter may also be "operations"."""
-
-
-_WORDINGS: Final[Mapping[str, _Wording]] = {
-    "errorRate": _Wording("Error rate", "share", "{value} of {requests} failed"),
-    "availability": _Wording("Availability", "share", "availability was {value}"),
-    "p99": _Wording("p99", "ms", "p99 was {value}"),
-    "latencyMs": _Wording("Median latency", "ms", "the median latency was {value}"),
-    "throughput": _Wording("Throughput", "perSecond", "throughput was {value} {requests} a second"),
-    "followerLag": _Wording(
-        "Entries that a follower lacked", "count", "the slowest follower's lag was {value} entries"
-    ),
-    "voters": _Wording("Voters", "count", "the number of voters was {value}"),
-    "bytesPerWrite": _Wording("Traffic per write", "bytes", "a write caused {value} of traffic"),
-    "cpuMsPerWrite": _Wording("CPU time per write", "ms", "a write took {value} of CPU time"),
-}
 
 
 class FigureValue(NamedTuple):
@@ -50,7 +31,7 @@ class FigureValue(NamedTuple):
     @property
     def clause(self) -> str:
         """A clause such as `31% of requests failed during the fault`."""
-        wording = _WORDINGS[self.check]
+        wording = self._wording
         value = format_quantity(self.value, wording.unit).removesuffix("/s")
         text = wording.clause.format(
             value=value, requests="requests" if self.run.is_request_load else "operations"
@@ -63,7 +44,7 @@ class FigureValue(NamedTuple):
 
         Empty for one endpoint or part of a period, because a figure's name must mean the same in every run.
         """
-        wording = _WORDINGS[self.check]
+        wording = self._wording
         figure = Figure(
             f"{self.check}.{self.period}", f"{wording.label} {self._period_phrase}", self.value, wording.unit
         )
@@ -79,8 +60,14 @@ class FigureValue(NamedTuple):
         if record.result == "unknown":
             return record
         clause = f"{self.clause}, but {caveat}" if caveat else self.clause
-        damage = Damage(self.value, _WORDINGS[self.check].unit, clause, sample_onsets(onsets_ns))
+        damage = Damage(self.value, self._wording.unit, clause, sample_onsets(onsets_ns))
         return replace(record, damage=damage, figures=self.figures)
+
+    @property
+    def _wording(self) -> Wording:
+        wording = (FIGURES.get(self.check) or STEADY_CHECKS[self.check]).wording
+        assert wording is not None, "a check that bounds a figure declares its wording"
+        return wording
 
     @property
     def _period_phrase(self) -> str:

@@ -17,6 +17,12 @@ NO_LEAKS: Final = Check(
     held="no container leaked",
     violated="a container leaked",
     anomaly="resourceLeak",
+    subject="any",
+    rule="The usage grew each time that the fault was repeated.",
+    remedy="Close connections and end tasks on the error path too.",
+    severity=20,
+    depends_on_cpu=True,
+    options=("of", "tolerance", "drainTimeout"),
     by=None,
 )
 

@@ -8,7 +8,7 @@ from faultlab_operator.faults import FAULT_CHECKS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.systems.checks import Check
+from faultlab_operator.systems.checks import Check, Wording
 
 RECOVERED: Final = "recovered"
 READY_ENDPOINTS: Final = "readyEndpoints"
@@ -31,6 +31,11 @@ class BoundRule(NamedTuple):
     """The bound that a healthy service keeps, and that the check's anomaly violates."""
 
 
+_SPREADING_RULE: Final = (
+    "This endpoint worked while the dependency returned errors, so it need not wait for it."
+)
+_SPREADING_REMEDY: Final = "Give the calls to the dependency a short timeout, and a pool of their own."
+
 _DECLARED: Final = (
     Check(
         name="errorRate",
@@ -41,6 +46,13 @@ _DECLARED: Final = (
         held="the error rate was within its bounds",
         violated="the error rate was out of bounds",
         anomaly="errorRateTooHigh",
+        subject="any",
+        rule=_SPREADING_RULE,
+        remedy=_SPREADING_REMEDY,
+        depends_on_cpu=True,
+        options=("ignoreKeepAliveRaces",),
+        example={"during": "fault", "atMost": "0.01"},
+        wording=Wording("Error rate", "share", "{value} of {requests} failed"),
         by=BoundRule(),
     ),
     Check(
@@ -51,6 +63,10 @@ _DECLARED: Final = (
         held="p99 was within its bounds",
         violated="p99 was out of bounds",
         anomaly="p99TooHigh",
+        subject="any",
+        depends_on_cpu=True,
+        example={"during": "fault", "endpoint": "GET /cart", "atMost": "500ms"},
+        wording=Wording("p99", "ms", "p99 was {value}"),
         by=BoundRule(),
     ),
     Check(
@@ -60,6 +76,12 @@ _DECLARED: Final = (
         measures="the median latency in the period, in milliseconds",
         held="latency was within its bounds",
         violated="latency was out of bounds",
+        subject="any",
+        rule=_SPREADING_RULE,
+        remedy=_SPREADING_REMEDY,
+        depends_on_cpu=True,
+        example={"during": "fault", "atMost": "50"},
+        wording=Wording("Median latency", "ms", "the median latency was {value}"),
         by=BoundRule(),
     ),
     Check(
@@ -70,6 +92,10 @@ _DECLARED: Final = (
         held="throughput was within its bounds",
         violated="throughput was out of bounds",
         anomaly="throughputTooLow",
+        subject="any",
+        depends_on_cpu=True,
+        example={"during": "after", "relativeTo": "before", "atLeast": "0.9"},
+        wording=Wording("Throughput", "perSecond", "throughput was {value} {requests} a second"),
         by=BoundRule("atLeast"),
     ),
     Check(
@@ -81,6 +107,10 @@ _DECLARED: Final = (
         held="availability was within its bounds",
         violated="availability was out of bounds",
         anomaly="availabilityTooLow",
+        subject="any",
+        depends_on_cpu=True,
+        example={"during": "fault", "atLeast": "0.99"},
+        wording=Wording("Availability", "share", "availability was {value}"),
         by=BoundRule("atLeast"),
     ),
     Check(
@@ -91,6 +121,12 @@ _DECLARED: Final = (
         held="the service recovered in time",
         violated="the service did not recover in time",
         anomaly="notRecovered",
+        subject="any",
+        rule="Once a fault has ended, the system must serve all requests again without anybody's help.",
+        remedy="Give each call a deadline, and replace connections that have failed.",
+        severity=60,
+        depends_on_cpu=True,
+        example={"atMost": "10s"},
         by=BoundRule(),
     ),
 )
@@ -104,26 +140,9 @@ AUDIT: Final = Check(
     held="the audit passed",
     violated="the audit failed",
     anomaly="auditFailed",
-    by=None,
-)
-NO_WRONG_RESPONSES: Final = Check(
-    name="noWrongResponses",
-    question="Did your Locust file accept every response that reported success?",
-    details="A response is wrong if it has a 2xx status, and the file calls `response.failure()` or fails an "
-    "`assert` after it. Error statuses and timeouts do not count, so it can hold during an outage. With "
-    "a Locust file it is checked even if `expect` omits it, unless `failures` leaves out `rejected`.",
-    held="no response was wrong",
-    violated="a response was wrong",
-    by=None,
-)
-NO_FALSE_REJECTIONS: Final = Check(
-    name="noFalseRejections",
-    question="Did the service avoid answering valid requests with 401, 403 or 404 during a fault?",
-    details="A request is valid if the same method, URL, headers and body succeeded before and after. A "
-    "status that it also gets without faults does not count, nor does one that a failed login or create "
-    "of its user explains.",
-    held="no valid request was rejected",
-    violated="a valid request was rejected",
+    subject="any",
+    rule="Your audit must hold after any fault.",
+    remedy="Acknowledge work only once it is durable, and make retries idempotent.",
     by=None,
 )
 WORK_RESUMES: Final = Check(
@@ -134,6 +153,12 @@ WORK_RESUMES: Final = Check(
     "and their rates, which otherwise come from the last 6 s before the first fault.",
     held="work resumed",
     violated="work did not resume",
+    subject="service",
+    rule="Once a fault has ended, every workload must do its work again, even if no response depends on it.",
+    remedy="Reconnect, and discard a connection or a session after an error. Or exit, so that it is "
+    "restarted.",
+    severity=50,
+    options=("drainTimeout", "baseline"),
     by=None,
 )
 ERRORS_STOP: Final = Check(
@@ -143,13 +168,18 @@ ERRORS_STOP: Final = Check(
     "to `drainTimeout` for the others to pause. Without any logs the result is unknown.",
     held="errors stopped",
     violated="a workload kept logging a new error",
+    subject="service",
+    rule="An error that a fault causes must end with the fault.",
+    remedy=WORK_RESUMES.remedy,
+    severity=40,
+    options=("drainTimeout",),
     by=None,
 )
 AFTERMATH_CHECKS: Final = {check.name: check for check in (WORK_RESUMES, ERRORS_STOP)}
 CHECKS_WITH_ANOMALY: Final[tuple[Check[Any], ...]] = tuple(
     check for check in (*STEADY_CHECKS.values(), *FAULT_CHECKS.values()) if check.anomaly
 )
-CHECK_BY_ANOMALY: Final = {str(check.anomaly): check.name for check in CHECKS_WITH_ANOMALY}
+CHECK_BY_ANOMALY: Final = {str(check.anomaly): check.name for check in (*CHECKS_WITH_ANOMALY, NO_LEAKS)}
 
 _DECLARED_POD_CHECKS: Final = (
     Check(
@@ -160,6 +190,9 @@ _DECLARED_POD_CHECKS: Final = (
         measures="the lowest number of ready endpoints of the load's Service",
         held="the Service had enough ready endpoints",
         violated="the Service had too few ready endpoints",
+        subject="service",
+        depends_on_cpu=True,
+        example={"during": "fault", "atLeast": "1"},
         by=BoundRule("atLeast"),
     ),
     Check(
@@ -170,22 +203,17 @@ _DECLARED_POD_CHECKS: Final = (
         measures="the number of container restarts that no fault caused directly",
         held="containers restarted no more often than allowed",
         violated="containers restarted too often",
+        subject="any",
+        rule="A container restarted, although the fault did not kill it.",
+        remedy="Handle the client's connection errors, and keep dependencies out of the liveness probe.",
+        severity=70,
+        depends_on_cpu=True,
+        example={"atMost": "0"},
         by=BoundRule(),
     ),
 )
 POD_CHECKS: Final[Mapping[str, Check[BoundRule]]] = {check.name: check for check in _DECLARED_POD_CHECKS}
 """The checks that rest on the Kubernetes API, and not on requests. Each takes only its healthy bound."""
-SERVICE_CHECK_NAMES: Final = (
-    *STEADY_CHECKS,
-    *POD_CHECKS,
-    *FAULT_CHECKS,
-    *AFTERMATH_CHECKS,
-    NO_LEAKS.name,
-    NO_WRONG_RESPONSES.name,
-    NO_FALSE_REJECTIONS.name,
-    AUDIT.name,
-)
-"""The names of all checks that a service can be expected to pass."""
 
 
 def resolve_check_name(entry: ExpectEntry) -> str:

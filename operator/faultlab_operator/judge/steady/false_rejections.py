@@ -13,10 +13,12 @@ from faultlab.history.operations import Operation
 from faultlab.text import format_count
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.steady.catalog import NO_FALSE_REJECTIONS
+from faultlab_operator.judge.checks.context import CheckContext, ExpectationRule
 from faultlab_operator.judge.steady.evidence import collect_evidence
-from faultlab_operator.judge.steady.periods import Period, Timeline
+from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, get_status_code
+from faultlab_operator.runs.scenario_spec import ExpectEntry
+from faultlab_operator.systems.checks import Check
 from faultlab_operator.systems.damage import sample_onsets
 
 AFTERMATH_NS: Final = 10 * NS_PER_S
@@ -24,9 +26,11 @@ AFTERMATH_NS: Final = 10 * NS_PER_S
 _WRITE_METHODS: Final = ("POST", "PUT", "PATCH", "DELETE")
 
 
-def check_false_rejections(requests: RequestClassifier, timeline: Timeline) -> CheckRecord:
+def _check_rejections(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Fails if a request was rejected only during a fault. The result is never unknown."""
     name = NO_FALSE_REJECTIONS.name
+    requests = findings.steady_state.requests
+    timeline = findings.steady_state.timeline
     checked = len(requests.operations)
     during = timeline.merge_fault_windows(fault.window for fault in timeline.faults)
     rejected = _find_false_rejections(requests, during) if during.windows else {}
@@ -95,3 +99,21 @@ def _overlaps(request: JudgedRequest, windows: Sequence[Window], extra_ns: int =
     """Returns whether the request was open in one of the windows, or up to `extra_ns` after it."""
     start_ns = request.operation.start
     return any(window.start_ns < request.end_ns and start_ns < window.end_ns + extra_ns for window in windows)
+
+
+NO_FALSE_REJECTIONS: Final = Check(
+    name="noFalseRejections",
+    question="Did the service avoid answering valid requests with 401, 403 or 404 during a fault?",
+    details="A request is valid if the same method, URL, headers and body succeeded before and after. A "
+    "status that it also gets without faults does not count, nor does one that a failed login or create "
+    "of its user explains.",
+    held="no valid request was rejected",
+    violated="a valid request was rejected",
+    subject="service",
+    rule="The same request succeeded before and after the fault. Clients take a 401, 403 or 404 as final.",
+    remedy="Answer with 503 if a credential or an object cannot be looked up.",
+    severity=30,
+    is_default=True,
+    spared_by=("ClockFault",),  # A token rightly expires when a clock jumps.
+    by=ExpectationRule(_check_rejections),
+)

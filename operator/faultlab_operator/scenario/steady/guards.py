@@ -5,18 +5,13 @@ from typing import Final
 from faultlab.contract.load import LoadStatus
 from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.times import NS_PER_S
-from faultlab_operator.judge.check_registry import SYSTEM_MEASURES
-from faultlab_operator.judge.leaks.declaration import is_leak_check
-from faultlab_operator.judge.measures import MEASURES
+from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_check_name, get_declaration
 from faultlab_operator.judge.steady.catalog import (
     MIN_REQUESTS,
     OBSERVATION_S,
-    POD_CHECKS,
-    STEADY_CHECKS,
     count_needed_requests,
     expects_recovery,
     get_recovery_allowance_s,
-    resolve_check_name,
 )
 from faultlab_operator.scenario.environment import Observation
 from faultlab_operator.scenario.resource import ScenarioSpec
@@ -98,12 +93,8 @@ def describe_dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: b
 
 def depends_on_cpu(spec: ScenarioSpec) -> bool:
     """Returns whether the verdict may rest on a time or a throughput, which a busy machine spoils."""
-    if any(is_leak_check(expectation.to_entry()) for expectation in spec.expectations):
-        return True
-    checks = {resolve_check_name(expectation.to_entry()) for expectation in spec.expectations}
-    return not checks.isdisjoint(
-        (*STEADY_CHECKS, *MEASURES, *POD_CHECKS, *SYSTEM_MEASURES, "followerLag", "leaderUnchanged")
-    )
+    names = (get_check_name(expectation.to_entry()) for expectation in spec.expectations)
+    return any(name in SYSTEM_MEASURES or get_declaration(name).depends_on_cpu for name in names)
 
 
 def awaits_readiness(spec: ScenarioSpec, observed: Observation) -> bool:

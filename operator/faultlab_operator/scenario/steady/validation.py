@@ -3,22 +3,10 @@
 from collections.abc import Iterator
 
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
-from faultlab_operator.judge.check_registry import ANOMALIES, SYSTEM_MEASURES
+from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_check_name, get_declaration
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.leaks.declaration import is_leak_check
-from faultlab_operator.judge.steady.catalog import (
-    AFTERMATH_CHECKS,
-    AUDIT,
-    CHANGE,
-    NO_FALSE_REJECTIONS,
-    NO_WRONG_RESPONSES,
-    PERIODS,
-    READY_ENDPOINTS,
-    RECOVERED,
-    SERVICE_CHECK_NAMES,
-    STEADY_CHECKS,
-    resolve_check_name,
-)
+from faultlab_operator.judge.steady.catalog import AUDIT, CHANGE, PERIODS, RECOVERED, STEADY_CHECKS
 from faultlab_operator.loads.locustfile import MAX_VARIABLES
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.resource import ScenarioSpec
@@ -51,19 +39,14 @@ def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterat
             yield f"expect[{index}]: {error}"
         elif CHANGE in entry.periods and not spec.changes_workloads:
             yield f"expect[{index}]: the period change needs a Deployment or StatefulSet in changes"
-        elif _get_check_name(entry) == AUDIT.name and (spec.load is None or spec.load.locustfile is None):
+        elif get_check_name(entry) == AUDIT.name and (spec.load is None or spec.load.locustfile is None):
             yield f"expect[{index}]: an audit is a listener in a Locust file: give one with --locustfile"
         elif is_leak_check(entry) and not spec.keeps_resource_usage:
             yield f"expect[{index}]: noLeaks needs resource samples: remove diagnostics.resourceUsage: false"
-        elif error := _find_missing_fault_error(resolve_check_name(entry), spec):
+        elif error := _find_missing_fault_error(get_check_name(entry), spec):
             yield f"expect[{index}]: {error}"
-    if of_requests and not any(_get_check_name(entry) in SERVICE_CHECK_NAMES for entry in expect):
+    if of_requests and not any(get_declaration(get_check_name(entry)).judges_services for entry in expect):
         yield f"expect: nothing is expected of the service: write at least one of {', '.join(STEADY_CHECKS)}"
-
-
-def _get_check_name(entry: ExpectEntry) -> str:
-    """Returns the name of the check behind the entry's anomaly, or else of the entry's own check."""
-    return ANOMALIES.get(str(entry.anomaly)) or resolve_check_name(entry)
 
 
 def _find_missing_fault_error(check_name: str, spec: ScenarioSpec) -> str:
@@ -90,15 +73,12 @@ def _find_audit_timeout_error(spec: ScenarioSpec) -> str:
 
 def _find_entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool) -> str:
     """Returns the first mistake in one expectation; empty if it has none."""
-    name = _get_check_name(entry)
+    name = get_check_name(entry)
     periods = set(entry.periods)
-    if name in (NO_WRONG_RESPONSES.name, NO_FALSE_REJECTIONS.name) and not of_requests:
-        return f"{name} is about the responses of a service, and this is a store"
-    if name in AFTERMATH_CHECKS and not of_requests:
-        return f"{name} is about the workloads of a service, and this is a store"
-    if name == READY_ENDPOINTS and not of_requests:
-        return f"{name} is about the Service of a system that speaks http or tcp, and this is a store"
-    if name not in SERVICE_CHECK_NAMES:
+    subject = get_declaration(name).subject
+    if subject == "service" and not of_requests:
+        return f"{name} is about a service, which speaks http or tcp, and this is a store"
+    if subject == "store":
         if of_requests and (name in CHECKS or name in SYSTEM_MEASURES):
             return (
                 f"{name} is about a store, and this load sends requests to a service: "

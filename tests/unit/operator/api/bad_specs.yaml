@@ -602,7 +602,7 @@
     spec:
       load: {system: {kind: ExistingSystem, name: shop}}
       expect: [{check: restarts, atMost: "0", tolerance: {threads: 1}}]
-  says: [tolerance and drainTimeout belong to]
+  says: [belongs to check, noLeaks]
 - name: a baseline on another check
   resource:
     kind: Scenario

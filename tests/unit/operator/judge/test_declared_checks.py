@@ -38,7 +38,7 @@ def records_with(system: System, expect: list[dict], folder: Path, monkeypatch) 
     monkeypatch.setitem(SYSTEMS, "RaftCluster", system)
     for check in system.checks.declared:
         if isinstance(check.by, OfHistory):
-            monkeypatch.setitem(general.CHECKS, check.name, general.collect_system_checks()[check.name])
+            monkeypatch.setitem(general.CHECKS, check.name, check.with_decider(general.HISTORY_RULE))
         else:
             monkeypatch.setitem(INVARIANTS if check.invariant else SYSTEM_MEASURES, check.name, check)
     made = short_run()

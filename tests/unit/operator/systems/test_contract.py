@@ -10,12 +10,15 @@ import pytest
 from faultlab.contract.web_ui import REPLICA_STATE, LogEnds, Tick
 from faultlab.history import Event
 from faultlab_operator.judge import expectations
+from faultlab_operator.judge.checks.general import CHECKS, HISTORY_RULE
+from faultlab_operator.judge.invariants import collect_system_checks
 from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.environment import CreateFault
 from faultlab_operator.scenario.load_calibration import choose_reduced_rate
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.checks import OfHistory
 from faultlab_operator.systems.contract import HistoryCheck, LoadProfile, SystemRun
 
 from tests.support.sentences import Mentioning
@@ -60,7 +63,9 @@ def test_a_systems_own_check_convicts_with_operations(
         return len(run.operations), ("no answer", [op for op in run.operations if op.outcome == "info"][:2])
 
     give_raft(monkeypatch, judges={"answered": HistoryCheck("All were answered.", all_answered)})
-    monkeypatch.setitem(expectations.CHECKS, "answered", expectations.collect_system_checks()["answered"])
+    monkeypatch.setitem(
+        CHECKS, "answered", collect_system_checks(OfHistory)["answered"].with_decider(HISTORY_RULE)
+    )
     verdict = judged(sparse_run({"check": "answered"}), tmp_path)
     assert (verdict.verdict, verdict.reasons[0]) == ("Fail", "answered: no answer")
     assert len(next(extract_proofs(verdict.checks, 0)).operations) == 2
@@ -75,7 +80,7 @@ def test_a_systems_own_check_does_not_pass_on_a_malformed_history(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     give_raft(monkeypatch, judges={"any": HistoryCheck("Holds.", lambda run: (len(run.operations), None))})
-    monkeypatch.setitem(expectations.CHECKS, "any", expectations.collect_system_checks()["any"])
+    monkeypatch.setitem(CHECKS, "any", collect_system_checks(OfHistory)["any"].with_decider(HISTORY_RULE))
     made = sparse_run({"check": "any"})
     made.history.append(Event(9001, "ok", "write", "solo", 1, 8 * S))
     found = judged(made, tmp_path).checks[0]
