@@ -1,9 +1,9 @@
-"""Just enough of DNS (RFC 1035) and resolv.conf to send one query, or to make it fail."""
+"""Reads a pod's resolv.conf, and the DNS messages that it takes to send one query or to make it fail.
+
+The functions import dnspython when they are called: it takes 60 ms and 6 MB, and few faults need it.
+"""
 
 import re
-import socket
-import struct
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -12,17 +12,11 @@ from faultlab_chaos.contract.traffic import ProbeOutcome
 PORT: Final = 53
 TYPE_A: Final = 1
 TYPE_AAAA: Final = 28
-_TYPE_OPT: Final = 41
-_FAMILIES: Final = {TYPE_A: socket.AF_INET, TYPE_AAAA: socket.AF_INET6}
 _MAX_ANSWER_BYTES: Final = 4096
 _MAX_NAME_BYTES: Final = 253
-_HEADER: Final = struct.Struct("!6H")
-_RECORD: Final = struct.Struct("!HHIH")
-_RESPONSE: Final = 0x8000
-_RECURSION_DESIRED: Final = 0x0100
-_RECURSION_AVAILABLE: Final = 0x0080
 _MAX_LABEL_BYTES: Final = 63
 _CODES: Final[dict[ProbeOutcome, int]] = {"ok": 0, "servfail": 2, "nxdomain": 3}
+_OUTCOMES: Final = {code: outcome for outcome, code in _CODES.items()}
 
 
 class Resolver(NamedTuple):
@@ -36,7 +30,6 @@ class Response(NamedTuple):
     name: str
     type: int
     outcome: ProbeOutcome
-    question_end: int
 
 
 def read_lines(pid: int | str, name: str, max_bytes: int) -> list[str]:
@@ -82,63 +75,48 @@ def is_valid_name(name: str) -> bool:
 
 
 def encode_query(identifier: bytes, name: str, record_type: int) -> bytes:
-    """Returns a recursive DNS query with one question, for the name and the record type."""
-    labels = b"".join(bytes([len(label)]) + label for label in name.strip(".").encode().split(b"."))
-    header = _HEADER.pack(int.from_bytes(identifier), _RECURSION_DESIRED, 1, 0, 0, 0)
-    return header + labels + struct.pack("!BHH", 0, record_type, 1)
+    """Returns a recursive query for a valid name. Without EDNS, its response could have only 512 bytes."""
+    import dns.message
 
-
-def add_edns(message: bytes) -> bytes:
-    """Adds the record of EDNS (RFC 6891) to a query. Without it, a response has at most 512 bytes."""
-    header = message[: _HEADER.size - 2] + (1).to_bytes(2)
-    return header + message[_HEADER.size :] + b"\0" + _RECORD.pack(_TYPE_OPT, _MAX_ANSWER_BYTES, 0, 0)
+    question = dns.name.Name([*name.removesuffix(".").encode().split(b"."), b""])
+    kind = dns.rdatatype.RdataType.make(record_type)
+    query = dns.message.make_query(question, kind, id=int.from_bytes(identifier), payload=_MAX_ANSWER_BYTES)
+    return query.to_wire()
 
 
 def parse_response(message: bytes) -> Response | None:
     """Parses a response's header and question. Returns None for anything but a response with one question."""
+    import dns.message
+
     try:
-        _, flags, questions, *_ = _HEADER.unpack_from(message)
-        labels, offset = _parse_name(message, _HEADER.size)
-        record_type, _ = struct.unpack_from("!HH", message, offset)
-    except (struct.error, IndexError):
+        parsed = dns.message.from_wire(message, question_only=True)
+    except dns.exception.DNSException:
         return None
-    if not flags & _RESPONSE or questions != 1:
+    if not parsed.flags & dns.flags.QR or len(parsed.question) != 1:
         return None
-    outcomes = {code: outcome for outcome, code in _CODES.items()}
-    name = b".".join(labels).decode(errors="replace").lower()
-    return Response(message[:2], name, record_type, outcomes.get(flags & 0xF, "refused"), offset + 4)
+    (question,) = parsed.question
+    name = question.name.to_text(omit_final_dot=True).lower()
+    return Response(message[:2], name, question.rdtype, _OUTCOMES.get(parsed.rcode(), "refused"))
 
 
-def find_first_ipv4(message: bytes, response: Response) -> str:
-    """Returns the first IPv4 address among the answers, or an empty string."""
-    return next((address for address in iter_addresses(message, response) if ":" not in address), "")
+def list_addresses(message: bytes) -> tuple[str, ...]:
+    """Returns the addresses among the complete answers of a response that `parse_response` accepts."""
+    import dns.message
+
+    answers = dns.message.from_wire(message, continue_on_error=True).answer
+    return tuple(
+        record.to_text()
+        for records in answers
+        if records.rdclass == dns.rdataclass.IN and records.rdtype in (TYPE_A, TYPE_AAAA)
+        for record in records
+    )
 
 
-def iter_addresses(message: bytes, response: Response) -> Iterator[str]:
-    """Yields the IPv4 and IPv6 addresses among the answers."""
-    offset = response.question_end
-    try:
-        for _ in range(_HEADER.unpack_from(message)[3]):
-            _, offset = _parse_name(message, offset)
-            record_type, _, _, length = _RECORD.unpack_from(message, offset)
-            offset += _RECORD.size + length
-            if record_type in _FAMILIES:
-                yield socket.inet_ntop(_FAMILIES[record_type], message[offset - length : offset])
-    except (struct.error, IndexError, ValueError):
-        pass  # A truncated message has no further answers.
+def make_error_response(message: bytes, outcome: ProbeOutcome) -> bytes:
+    """Turns a response that `parse_response` accepts into one with an error code and no records."""
+    import dns.message
 
-
-def make_error_response(message: bytes, response: Response, outcome: ProbeOutcome) -> bytes:
-    """Returns a response to the same question with an error code and no records."""
-    flags = _RESPONSE | _RECURSION_DESIRED | _RECURSION_AVAILABLE | _CODES[outcome]
-    header = _HEADER.pack(int.from_bytes(response.id), flags, 1, 0, 0, 0)
-    return header + message[_HEADER.size : response.question_end]
-
-
-def _parse_name(message: bytes, offset: int) -> tuple[list[bytes], int]:
-    """Returns the labels before any compression pointer, and the offset after the name."""
-    labels: list[bytes] = []
-    while 0 < (length := message[offset]) <= _MAX_LABEL_BYTES:
-        labels.append(message[offset + 1 : offset + 1 + length])
-        offset += 1 + length
-    return labels, offset + (2 if length else 1)
+    response = dns.message.from_wire(message, question_only=True)
+    response.flags = dns.flags.QR | dns.flags.RD | dns.flags.RA
+    response.set_rcode(dns.rcode.Rcode(_CODES[outcome]))
+    return response.to_wire()

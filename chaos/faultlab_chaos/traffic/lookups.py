@@ -85,13 +85,13 @@ async def _query(name: str, record_type: int, server: str, exchange: Exchange) -
     An invalid or mismatched reply counts as `refused`.
     """
     identifier = secrets.token_bytes(2)
-    outcome, reply = await exchange(server, dns.add_edns(dns.encode_query(identifier, name, record_type)))
+    outcome, reply = await exchange(server, dns.encode_query(identifier, name, record_type))
     if outcome != "ok":
         return Found(outcome)
     response = dns.parse_response(reply)
     if response is None or response.id != identifier:
         return Found("refused")
-    return Found(response.outcome, tuple(dns.iter_addresses(reply, response)))
+    return Found(response.outcome, dns.list_addresses(reply))
 
 
 def _is_address(text: str) -> bool:

@@ -303,7 +303,7 @@ class TrafficService:
         """Sends a DNS query from a pod to its first name server, by default for the `kubernetes` Service.
 
         Returns the outcome, and the first IPv4 address or an empty string. Raises RequestRefused if the pod
-        has no name server.
+        has no name server, or the name is invalid.
         """
         resolver = await asyncio.to_thread(lambda: dns.read_resolver(self._find_container(query.pod).pid))
         if not resolver.servers:
@@ -312,6 +312,8 @@ class TrafficService:
             (domain for domain in resolver.search if domain.startswith("svc.")), "svc.cluster.local"
         )
         name = query.name or f"kubernetes.default.{services}"
+        if not dns.is_valid_name(name):
+            raise RequestRefused(f"{name!r} is not a valid DNS name")
         if query.tests:
             message = dns.encode_query(traffic.make_tag(query.tests)[:2], name, traffic.TEST_QUERY_TYPE)
         else:
@@ -321,7 +323,9 @@ class TrafficService:
         if outcome != "ok":
             return outcome, ""
         response = dns.parse_response(reply)
-        return (response.outcome, dns.find_first_ipv4(reply, response)) if response else ("refused", "")
+        if response is None:
+            return "refused", ""
+        return response.outcome, next(iter(dns.list_addresses(reply)), "")
 
     async def _exchange(
         self,

@@ -110,7 +110,7 @@ class DnsStage(Stage[effects.Dns]):
             return ()
         if layout.protocol == packets.TCP:
             return _reset(packet, layout, at)  # A shorter response would break the stream's numbering.
-        failure = dns.make_error_response(message, response, self.effect.failure)
+        failure = dns.make_error_response(message, self.effect.failure)
         return ((at, packets.with_udp_payload(packet, layout, failure)),)
 
 

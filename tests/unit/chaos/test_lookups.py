@@ -29,7 +29,7 @@ async def ask(server: str, query: bytes) -> tuple[ProbeOutcome, bytes]:
     ]
     code = 0 if question.name in ZONE else 2 if question.name == "broken.test" else 3
     header = query[:2] + bytes([0x81, 0x80 + code, 0, 1, 0, len(records), 0, 0, 0, 0])
-    return "ok", header + query[12 : question.question_end] + b"".join(records)
+    return "ok", header + query[12 : query.index(0, 12) + 5] + b"".join(records)
 
 
 @pytest.mark.parametrize(
@@ -53,3 +53,14 @@ async def test_a_name_has_the_addresses_that_the_pod_gets(
 ) -> None:
     resolver = dns.Resolver(tuple(servers), ("svc.test",), ndots)
     assert await lookups.look_up(name, {"alias": ["192.0.2.9"]}, resolver, ask) == expected
+
+
+async def test_a_response_that_is_cut_off_keeps_its_question_and_its_complete_answers() -> None:
+    _, reply = await ask(SERVER, dns.encode_query(b"id", "db.example.test", dns.TYPE_A))
+    assert dns.parse_response(reply[:-1]) == (b"id", "db.example.test", dns.TYPE_A, "ok")
+    assert dns.list_addresses(reply[:-1]) == ("192.0.2.1",)
+    assert dns.parse_response(reply[:20]) is None
+
+
+def test_a_query_allows_a_response_of_more_than_512_bytes() -> None:
+    assert dns.encode_query(b"id", "db.", dns.TYPE_A).endswith(b"\0\0\x29\x10\0" + bytes(6))
