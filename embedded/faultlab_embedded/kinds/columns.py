@@ -12,7 +12,7 @@ import msgspec
 
 from faultlab_embedded.kinds.ages import format_age, format_duration
 from faultlab_embedded.kinds.podcolumns import format_pod_ready, format_pod_restarts, format_pod_status
-from faultlab_embedded.schema.jsonpath import compile_path
+from faultlab_embedded.schema.jsonpath import find_all
 from faultlab_embedded.store.strategy import Object
 from faultlab_kube.label_selectors import format_selector
 from faultlab_kube.objects import get_labels
@@ -83,10 +83,9 @@ _CONVERT: dict[str, Callable[[Any], Any]] = {
 
 def _make_path_cell(text: str, convert: Callable[[Any], Any] = _format_text) -> CellFunction:
     """Returns a cell function that converts the first match of a JSONPath, or gives None."""
-    find = compile_path(text)
 
     def get_cell(obj: Object) -> Any:
-        found = find(obj)
+        found = find_all(text, obj)
         return convert(found[0]) if found and found[0] is not None else None
 
     return get_cell
@@ -94,20 +93,17 @@ def _make_path_cell(text: str, convert: Callable[[Any], Any] = _format_text) -> 
 
 def _make_int_cell(path: str) -> CellFunction:
     """Returns a cell function that reads an integer at a JSONPath, 0 by default."""
-    find = compile_path(path)
-    return lambda obj: int((find(obj) or [0])[0] or 0)
+    return lambda obj: int((find_all(path, obj) or [0])[0] or 0)
 
 
 def _make_list_cell(path: str) -> CellFunction:
     """Returns a cell function that joins all matches of a JSONPath, or gives `<none>`."""
-    find = compile_path(path)
-    return lambda obj: ",".join(map(str, find(obj))) or "<none>"
+    return lambda obj: ",".join(map(str, find_all(path, obj))) or "<none>"
 
 
 def _make_count_cell(path: str) -> CellFunction:
     """Returns a cell function that gives the length of the collection at a JSONPath."""
-    find = compile_path(path)
-    return lambda obj: len((find(obj) or [()])[0] or ())
+    return lambda obj: len((find_all(path, obj) or [()])[0] or ())
 
 
 def _format_selector(obj: Object) -> str:

@@ -7,7 +7,6 @@ from typing import Any
 
 from faultlab_embedded.kinds.base import BuiltinStrategy
 from faultlab_embedded.schema.celrules import check_rules
-from faultlab_embedded.schema.jsonpath import compile_path
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.schema.wellformed import check_schema
 from faultlab_embedded.store import names
@@ -179,10 +178,9 @@ def _check_columns(columns: list[Object], path: str) -> Iterable[FieldError]:
         if column.get("type") and column["type"] not in _COLUMN_TYPES:
             detail = f"must be one of {','.join(_COLUMN_TYPES)}"
             yield FieldError.invalid(f"{where}.type", column["type"], detail)
-        try:
-            compile_path(column.get("jsonPath", ""))
-        except ValueError as error:
-            yield FieldError.invalid(f"{where}.jsonPath", column.get("jsonPath"), str(error))
+        if column.get("jsonPath") and not column["jsonPath"].startswith("."):
+            detail = "must be a simple json path starting with ."
+            yield FieldError.invalid(f"{where}.jsonPath", column["jsonPath"], detail)
 
 
 def _check_scale(scale: Object | None, path: str) -> Iterable[FieldError]:

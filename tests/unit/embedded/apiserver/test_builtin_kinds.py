@@ -179,6 +179,12 @@ def test_a_stateful_sets_claims_are_volumes_for_its_pods(registry: Registry) -> 
     registry.create("statefulsets.apps", workload(template=template, volumeClaimTemplates=[CLAIM]))
 
 
+def test_an_unknown_selector_operator_is_named(registry: Registry) -> None:
+    selector = {"matchExpressions": [{"key": "a", "operator": "Is", "values": ["b"]}]}
+    with pytest.raises(Invalid, match="'Is' is not a valid label selector operator"):
+        registry.create("statefulsets.apps", workload(selector=selector))
+
+
 def test_a_job_selects_its_pods_by_its_uid(registry: Registry) -> None:
     template = {"spec": {"containers": [CONTAINER], "restartPolicy": "Never"}}
     made = registry.create("jobs.batch", {"metadata": {"name": "j"}, "spec": {"template": template}})
