@@ -42,7 +42,7 @@ class Draft:
         """Rewrites a Go duration in whole milliseconds, and adds a note if that rounds it."""
         exact_ms = parse_seconds(text, signed=signed) * 1000
         rounded = format_ms(exact_ms)
-        if round(exact_ms, 6) != round(exact_ms):
+        if round(exact_ms, 6) != round(exact_ms) or text.endswith("ns"):
             self.notes.append(f"{text} is rounded to {rounded}")
         return rounded
 

@@ -5,6 +5,7 @@ from typing import Final
 from faultlab_cli.convert.draft import Draft, NoEquivalent
 from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.witness.manifests import Experiment, Selection, Selector
+from faultlab_kube.label_selectors import Requirement
 
 _SUPPORTED: Final = ("namespaces", "labelSelectors", "expressionSelectors", "pods")
 
@@ -155,6 +156,6 @@ def _get_required_labels(selector: Selector) -> dict[str, str]:
             raise NoEquivalent(
                 f"faults select by one value per label, unlike the expression on {expression.key}"
             )
-        if not expression.matches(labels):
+        if not Requirement(expression.key, expression.operator, expression.values).matches(labels):
             raise NoEquivalent(f"its conditions on the label {expression.key} contradict each other")
     return labels

@@ -1,26 +1,27 @@
 """What a fault claims to do to a link, and the units in which Chaos Mesh writes its claims."""
 
 import re
+from contextlib import suppress
 from typing import Final, NamedTuple, Self
+
+import durationpy
 
 from faultlab_cli.errors import CliError
 from faultlab_operator.faults.network.figures import format_bit_rate
 
 _NUMBER: Final = r"([0-9]{1,18}(?:\.[0-9]*)?|\.[0-9]+)"
-_SECONDS: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
-_DURATION_TERM: Final = f"{_NUMBER}({'|'.join(_SECONDS)})"
 _PREFIXES: Final = ("", "k", "m", "g", "t")
 
 
 def parse_seconds(text: str, *, signed: bool = False) -> float:
-    """Parses a duration as Go writes it, such as `1m30s`, and returns seconds.
+    """Parses a duration as Go writes it, such as `1m30s`, and returns seconds, rounded to a microsecond.
 
-    Raises CliError if the text is malformed, or has a sign without `signed`.
+    Raises CliError if the text is malformed, or negative without `signed`.
     """
-    if not re.fullmatch(f"0|{'[-+]?' if signed else ''}({_DURATION_TERM})+", text):
-        raise CliError(f"{text!r} is not a duration: write for example 50ms or 1m30s")
-    total = sum(float(number) * _SECONDS[unit] for number, unit in re.findall(_DURATION_TERM, text))
-    return -total if text.startswith("-") else total
+    with suppress(durationpy.DurationError):
+        if signed or not text.startswith("-"):
+            return durationpy.from_str(text).total_seconds()
+    raise CliError(f"{text!r} is not a duration: write for example 50ms or 1m30s")
 
 
 def parse_share(text: str) -> float:

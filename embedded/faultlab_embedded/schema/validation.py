@@ -12,6 +12,7 @@ from datetime import date, datetime
 from functools import lru_cache
 from typing import Any
 
+import durationpy
 import msgspec
 import re2
 
@@ -261,20 +262,10 @@ def _parse_date_time(value: str) -> object:
     return parsed
 
 
-def _parse_duration(value: str) -> object:
-    """Returns the text unchanged if it is a Go duration such as "1h30m", or raises ValueError."""
-    if not re.fullmatch(
-        r"[-+]?(0|(\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)((\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h))*)",
-        value,
-    ):
-        raise ValueError(value)
-    return value
-
-
 _FORMATS: dict[str, Callable[[str], object]] = {
     "date-time": _parse_date_time,
     "date": date.fromisoformat,
-    "duration": _parse_duration,
+    "duration": durationpy.from_str,
     "byte": lambda value: base64.b64decode(value, validate=True),
     "ipv4": ipaddress.IPv4Address,
     "ipv6": ipaddress.IPv6Address,

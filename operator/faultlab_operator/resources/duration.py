@@ -1,18 +1,17 @@
 """Durations as manifests write them and kubectl prints them: `250ms`, `10s`, `1.5s`, `3m`, `1m30s`."""
 
 import re
+from datetime import timedelta
 from typing import Any, Final, Self
 
+import durationpy
 from pydantic import GetCoreSchemaHandler, GetJsonSchemaHandler
 from pydantic_core import core_schema
 
-_TERM: Final = r"[0-9]{1,7}(\.[0-9]{1,3})?(ms|s|m|h)"
-PATTERN: Final = f"^({_TERM})+$"
+PATTERN: Final = r"^([0-9]{1,7}(\.[0-9]{1,3})?(ms|s|m|h))+$"
 ADVICE: Final = "write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s"
 
-_UNIT_MS: Final = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000}
 _match = re.compile(PATTERN).fullmatch
-_find_terms = re.compile(_TERM).finditer
 
 
 class Duration(str):
@@ -29,7 +28,7 @@ class Duration(str):
         if _match(text) is None:
             raise ValueError(f"{text!r} is not a duration: {ADVICE}")
         self = super().__new__(cls, text)
-        self.ms = sum(float(term[0].removesuffix(term[2])) * _UNIT_MS[term[2]] for term in _find_terms(text))
+        self.ms = durationpy.from_str(text) / timedelta(milliseconds=1)
         return self
 
     @property
