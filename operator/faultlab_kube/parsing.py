@@ -4,7 +4,6 @@ The result contains only JSON's types, so it can be sent to an API server as it 
 times are text, and so are all keys. Anything else raises InputError. docs/limits.md lists the limits.
 """
 
-import codecs
 import json
 import math
 import re
@@ -68,12 +67,12 @@ def decode(stream: BinaryIO, source: str) -> str:
     content = stream.read(MAX_BYTES + 1)
     if len(content) > MAX_BYTES:
         raise InputError(f"{source}: {_TOO_LARGE}; split it into several files")
-    encoding = "UTF-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
     try:
-        return content.decode(encoding)
+        return content.decode(json.detect_encoding(content))
     except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
-        raise InputError(f"{source}, line {line}: not valid {encoding}; save the file as UTF-8") from error
+        line = error.object.count(b"\n", 0, error.start) + 1
+        problem = f"not valid {error.encoding.upper()}; save the file as UTF-8"
+        raise InputError(f"{source}, line {line}: {problem}") from error
 
 
 def parse(text: str, source: str, *, as_text: bool = False) -> list[Any]:
@@ -82,7 +81,7 @@ def parse(text: str, source: str, *, as_text: bool = False) -> list[Any]:
     `source` names the text in errors. `as_text` is for a file that another program will interpret: YAML's
     scalars are then text or None, tags are ignored, and an anchor may be defined again.
     """
-    text = text.lstrip("\ufeff")
+    text = text.removeprefix("\ufeff")  # An HTTP client leaves the byte order mark in a response's text.
     documents = _parse_json(text, source) or _parse_yaml(text, source, _TextLoader if as_text else _Loader)
     converter = _JsonConverter(source)
     return [converter.convert(document) for document in documents if document is not None]
@@ -93,7 +92,6 @@ def compose(text: str) -> list[yaml.Node]:
 
     The list is empty for JSON that is not also YAML.
     """
-    text = text.lstrip("\ufeff")
     try:
         _check_expansion(text, "")
         nodes = list(yaml.compose_all(text, _Loader))

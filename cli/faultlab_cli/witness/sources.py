@@ -4,6 +4,7 @@ Such folders also contain charts, scripts and settings, so this is more lenient 
 """
 
 import io
+import json
 import os
 import sys
 from collections.abc import Iterator
@@ -109,7 +110,7 @@ def _read_unnamed_file(file: Path) -> Iterator[FoundManifest | SkippedFile]:
     """
     content = _read_content(file)
     source = str(file)
-    has_experiments = any(_GROUP.encode(encoding) in content for encoding in ("utf-8", "utf-16-le"))
+    has_experiments = _GROUP in content.decode(json.detect_encoding(content), errors="replace")
     try:
         manifests = list(_parse_manifests(content, source))
     except CliError:

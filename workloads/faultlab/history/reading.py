@@ -8,7 +8,8 @@ import io
 import json
 import re
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +25,6 @@ from faultlab.history.formats import (
     iter_numbered_lines,
     parse_edn_records,
 )
-from faultlab.history.indexed import sort_by_index
 from faultlab.history.operations import NEMESIS
 from faultlab.history.source import DECOMPRESSION_ERRORS, open_plain
 from faultlab.history.steps import list_keys
@@ -103,7 +103,7 @@ class HistoryReader:
         if read is None:
             yield from self._parse_json_lines(stream)
         elif read is parse_edn_records:
-            yield from sort_by_index(
+            yield from _sort_by_index(
                 (line, self._convert_record(line, record), record.get("index"))
                 for line, record in read(stream)
             )
@@ -241,6 +241,7 @@ def _parse_lenient_line(
     """
     text = line.strip().rstrip(b", \t")
     try:
+        text.decode()  # Otherwise a file in UTF-16 would be reported as malformed JSON.
         if isinstance(error, msgspec.ValidationError):
             record = msgspec.json.decode(text)
         else:
@@ -278,3 +279,20 @@ def _is_observation(event: Event) -> bool:
 def _as_json(value: Any) -> str:
     """Returns the value as compact JSON with sorted keys."""
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"), sort_keys=True)
+
+
+def _sort_by_index(entries: Iterable[tuple[int, Event, Any]]) -> list[tuple[int, Event]]:
+    """Maps (line, event, index) to (line, event), sorted by index and with strictly increasing times.
+
+    Jepsen's checkers take the order of events from the index. `:time` is measured separately, and can run
+    backwards from one index to the next.
+
+    Times are raised as little as possible. Nothing changes unless each client event has its own index.
+    """
+    records = list(entries)
+    indexes = [index for _, event, index in records if event.process != NEMESIS]
+    if all(isinstance(index, int) for index in indexes) and len(set(indexes)) == len(indexes):
+        records.sort(key=lambda entry: entry[2] if isinstance(entry[2], int) else -1)
+        for before, event in pairwise(event for _, event, _ in records if event.process != NEMESIS):
+            event.time = max(event.time, before.time + 1)
+    return [(line, event) for line, event, _ in records]

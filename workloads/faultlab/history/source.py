@@ -1,4 +1,4 @@
-"""Opens a file as plain UTF-8, handling compression, byte-order marks and UTF-16."""
+"""Opens a file as a stream of bytes without compression and without UTF-8's byte order mark."""
 
 import bz2
 import codecs
@@ -16,13 +16,6 @@ from faultlab.history.events import HistoryError
 from faultlab.history.limits import MAX_COMPRESSION_LAYERS
 
 _CHUNK_BYTES = 1 << 16
-_BYTE_ORDER_MARKS = (
-    (codecs.BOM_UTF8, "utf-8"),
-    (codecs.BOM_UTF32_LE, "utf-32-le"),
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
 DECOMPRESSION_ERRORS = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile)
 """The errors raised for a truncated or corrupt compressed file."""
 
@@ -38,7 +31,7 @@ def open_plain(path: Path | None) -> Iterator[io.BufferedReader]:
 
 
 def _decode_stream(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
-    """Returns the stream as UTF-8 without a byte-order mark, after removing any gzip, zstd, xz or bzip2
+    """Returns the stream without a byte order mark, after removing any gzip, zstd, xz or bzip2
     compression. `layers` counts the compression layers removed so far; too many raise HistoryError.
     """
     if layers > MAX_COMPRESSION_LAYERS:
@@ -53,11 +46,7 @@ def _decode_stream(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
         return _decode_stream(cast(BinaryIO, lzma.open(whole)), layers + 1)
     if head.startswith(b"BZh"):
         return _decode_stream(cast(BinaryIO, bz2.open(whole)), layers + 1)
-    encoding, mark = _detect_encoding(head)
-    if encoding == "utf-8":
-        whole.read(mark)
-        return whole
-    return _chunks_to_stream(_transcode_to_utf8(_read_chunks(head[mark:], stream), encoding))
+    return _chunks_to_stream(_read_chunks(head.removeprefix(codecs.BOM_UTF8), stream))
 
 
 def _chunks_to_stream(pieces: Iterator[bytes]) -> io.BufferedReader:
@@ -90,35 +79,12 @@ def _decompress_zstd(stream: io.BufferedReader) -> BinaryIO:
     return _chunks_to_stream(iter_chunks())
 
 
-def _detect_encoding(head: bytes) -> tuple[str, int]:
-    """Returns the text's encoding and the length of its byte-order mark.
-
-    UTF-16 without a mark is recognised by the zero bytes beside its first letters.
-    """
-    for mark, encoding in _BYTE_ORDER_MARKS:
-        if head.startswith(mark):
-            return encoding, len(mark)
-    if len(head) >= 4 and head[0] and not head[1] and head[2] and not head[3]:
-        return "utf-16-le", 0
-    if len(head) >= 4 and not head[0] and head[1] and not head[2] and head[3]:
-        return "utf-16-be", 0
-    return "utf-8", 0
-
-
 def _read_chunks(head: bytes, stream: BinaryIO) -> Iterator[bytes]:
     """Yields `head`, which was already read from the stream, and then the rest of the stream."""
     piece = head
     while piece:
         yield piece
         piece = stream.read(_CHUNK_BYTES)
-
-
-def _transcode_to_utf8(pieces: Iterator[bytes], encoding: str) -> Iterator[bytes]:
-    """Yields the chunks converted from `encoding` to UTF-8, with invalid bytes replaced."""
-    decoder = codecs.getincrementaldecoder(encoding)("replace")
-    for piece in pieces:
-        yield decoder.decode(piece).encode()
-    yield decoder.decode(b"", final=True).encode()
 
 
 class _ChunkStream(io.RawIOBase):

@@ -3,6 +3,7 @@
 import select
 import sys
 import time
+from importlib.util import decode_source
 from pathlib import Path
 from typing import Final
 
@@ -129,9 +130,14 @@ class ExerciseSession:
     def _check(self, source: bytes) -> None:
         """Checks this version of the student's code in a subprocess, and stores and prints the result."""
         dialogue = self._dialogue
-        code = submission.decode(source)
         dialogue.print_paragraphs(f"Running {self._path} ...", style="dim")
-        result = submission.check_in_subprocess(self._exercise.name, code)
+        try:
+            code = decode_source(source)
+        except (SyntaxError, UnicodeError, LookupError):
+            code = ""
+            result = Result(outcome="error", message="Python cannot read this file. Save it as UTF-8.")
+        else:
+            result = submission.check_in_subprocess(self._exercise.name, code)
         self._checked_source = source
         self._result = result
         if result.run:

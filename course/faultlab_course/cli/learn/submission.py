@@ -1,11 +1,9 @@
 """Checks a student's file in a separate process, which can be killed whatever the code does."""
 
 import contextlib
-import io
 import os
 import subprocess
 import sys
-import tokenize
 from pathlib import Path
 from typing import Final
 
@@ -24,15 +22,6 @@ def read(path: Path) -> bytes:
     """Returns the file's content, or enough of a huge file for the check to refuse it. Raises OSError."""
     with path.open("rb") as file:
         return file.read(_MAX_BYTES)
-
-
-def decode(source: bytes) -> str:
-    """Decodes source code as Python does, but never fails: some editors on Windows use other encodings."""
-    encoding = "utf-16" if source.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
-    if encoding != "utf-16":
-        with contextlib.suppress(SyntaxError):
-            encoding = tokenize.detect_encoding(io.BytesIO(source).readline)[0]
-    return source.decode(encoding, errors="replace").replace("\r\n", "\n")
 
 
 def check_in_subprocess(name: str, code: str, timeout_s: float = TIMEOUT_S) -> Result:

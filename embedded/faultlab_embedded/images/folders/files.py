@@ -1,13 +1,14 @@
 """The files of an image, as a table of where each comes from. Only `write` changes the disk."""
 
-import codecs
 import glob
 import hashlib
+import json
 import os
 import posixpath
 import re
 import shutil
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -20,14 +21,6 @@ _NEVER_COPIED = (".git", "__pycache__")
 _RUN_FOLDER = re.compile(r".+-\d{8}-\d{6}")
 """The name of a folder that the lab writes into `results`."""
 _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
-_BYTE_ORDER_MARKS = {
-    codecs.BOM_UTF8: "utf-8-sig",
-    codecs.BOM_UTF32_LE: "utf-32",  # Before UTF-16, whose mark is the beginning of this one.
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
-_DECLARED_ENCODING = re.compile(rb"(?:.*\n)??#.*?coding[:=][ \t]*([-\w.]+)")
 
 
 class File(NamedTuple):
@@ -48,22 +41,17 @@ def to_absolute(directory: str, path: str) -> str:
     return "/" + posixpath.normpath(posixpath.join(directory, path)).lstrip("/")
 
 
-def read_text(file: Path) -> str:
-    r"""Reads a text file as pip does, normalizing line ends to `\n`. Raises OSError and ValueError.
+def read_text(file: Path, errors: str = "strict") -> str:
+    r"""Reads a file in UTF-8 or, as PowerShell's `>` writes it, UTF-16, and normalizes line ends to `\n`.
 
-    The encoding comes from a byte order mark (which PowerShell's `>` writes) or a comment such as `# coding:
-    latin-1`, and defaults to UTF-8.
+    Raises OSError and ValueError. A search for URLs passes `errors="replace"`, so that it misses no file.
     """
     content = file.read_bytes()
-    declared = _DECLARED_ENCODING.match(content[:1000])
-    marked = (encoding for mark, encoding in _BYTE_ORDER_MARKS.items() if content.startswith(mark))
-    try:
-        text = content.decode(next(marked, declared[1].decode() if declared else "utf-8"), "replace")
-    except (LookupError, UnicodeError):
-        text = content.decode("utf-8", "replace")
-    if "\0" in text:
-        raise ValueError(f"{file} is not text in a known encoding: save it as UTF-8")
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+    with suppress(UnicodeDecodeError):
+        text = content.decode(json.detect_encoding(content), errors)
+        if "\0" not in text:
+            return text.replace("\r\n", "\n").replace("\r", "\n")
+    raise ValueError(f"{file} is not text in a known encoding: save it as UTF-8")
 
 
 def get_subtree(tree: Tree, top: str) -> Tree:

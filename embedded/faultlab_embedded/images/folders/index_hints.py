@@ -123,7 +123,7 @@ def _record_project_file(stage: Stage, path: str, file: File) -> None:
     A file that cannot be parsed becomes an index hint if it mentions an index or a source.
     """
     name = posixpath.basename(path)
-    text = read_text(file.source)
+    text = read_text(file.source, errors="replace")
     try:
         addresses = indexes.find_in_project_file(name, text)
     except ValueError:
@@ -165,7 +165,7 @@ def _iter_referenced_files(shell: Shell, command: str) -> Iterator[tuple[str, st
                 if file.source.stat().st_size > _MAX_SCRIPT_BYTES:
                     continue
                 try:
-                    content = read_text(file.source)
+                    content = read_text(file.source, errors="replace")
                 except ValueError:
                     continue  # A program or an archive.
                 yield path, content

@@ -91,7 +91,7 @@ def _iter_texts(install: Install) -> Iterator[str]:
     for path, file in install.files.items():
         if file and path.endswith((".txt", ".in", ".pip", ".lock", ".toml", ".cfg", "/setup.py")):
             with suppress(OSError, ValueError):
-                yield read_text(file.source)
+                yield read_text(file.source, errors="replace")
 
 
 def expand_variables(text: str, install: Install) -> str:

@@ -172,15 +172,9 @@ def test_byte_order_marks_are_honoured(tmp_path: Path, encoding: str) -> None:
     assert "/app/start.sh" not in copied(stage)
 
 
-def test_a_requirements_file_may_declare_its_encoding(tmp_path: Path) -> None:
-    (tmp_path / "requirements.txt").write_text("# -*- coding: latin-1 -*-\n-r größe.txt\n", "latin-1")
-    write(tmp_path, {"größe.txt": ""})
-    assert "/größe.txt" in recipe.read("shop:1", Folder(str(tmp_path))).installs[0].files
-
-
 @pytest.mark.parametrize("name", ["requirements.txt", ".dockerignore", "Dockerfile"])
-def test_utf_16_without_a_mark_is_refused(tmp_path: Path, name: str) -> None:
-    (tmp_path / name).write_text("start.sh\n", "utf-16-le")
+def test_a_file_in_another_encoding_is_refused(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).write_text("größe\n", "latin-1")
     with pytest.raises(ImageError, match=rf"{name}.*encoding"):
         recipe.read("shop:1", Folder(str(tmp_path)))
 

@@ -45,13 +45,8 @@ def read(tmp_path: Path, data: str | bytes) -> list[Event]:
     "data",
     [
         TEXT.encode("utf-8-sig"),
-        TEXT.encode("utf-16"),
-        TEXT.encode("utf-16-le"),
-        TEXT.encode("utf-16-be"),
-        b"\xfe\xff" + TEXT.encode("utf-16-be"),
-        TEXT.encode("utf-32"),
         gzip.compress(TEXT.encode()),
-        gzip.compress(TEXT.encode("utf-16")),
+        gzip.compress(TEXT.encode("utf-8-sig")),
         bz2.compress(TEXT.encode()),
         lzma.compress(TEXT.encode()),
         zstd.compress(TEXT[:200].encode()) + zstd.compress(TEXT[200:].encode()),
@@ -69,8 +64,8 @@ def read(tmp_path: Path, data: str | bytes) -> list[Event]:
         "\n".join(json.dumps(row, indent=4) for row in ROWS),
     ],
     ids=[
-        "byte-order mark", "utf-16", "utf-16 little", "utf-16 big", "utf-16 big with mark", "utf-32", "gzip",
-        "gzip of utf-16", "bzip2", "xz", "zstd in two frames", "Windows' line ends", "blank lines",
+        "byte-order mark", "gzip", "gzip with a mark",
+        "bzip2", "xz", "zstd in two frames", "Windows' line ends", "blank lines",
         "old Macs' line ends", "trailing commas", "commas before braces", "times as text",
         "processes with a decimal point", "array", "array over many lines", "array by lines",
         "array with a last comma", "objects over many lines",
@@ -84,7 +79,7 @@ def test_long_files_are_read_in_pieces(tmp_path: Path) -> None:
     events = [Event(n, kind, "write", "é", n, 10 * n) for n in range(3000) for kind in ("invoke", "ok")]  # type: ignore[arg-type]
     write_events(tmp_path / "h", events)
     text = (tmp_path / "h").read_text()
-    assert read(tmp_path, text.encode("utf-16")) == events
+    assert read(tmp_path, text.encode("utf-8-sig")) == events
     assert read(tmp_path, f"[{text.replace(chr(10), ',')}]") == events
 
 
@@ -198,6 +193,8 @@ def test_keys_may_appear_in_the_values_as_by_jepsens_independent(tmp_path: Path)
         (TEXT.replace('"x"', "7", 1).replace('"x"', '"7"'), r'line 2: .*"7" and 7'),
         (f"{LINES[0]}\n[1, 2]", r"line 2: .*found \[1,2\]; write one JSON object"),
         (TEXT.encode("latin-1"), "line 3: .*UTF-8"),
+        (TEXT.encode("utf-16"), "line 1: .*save the file as UTF-8"),
+        (EDN.encode("utf-16"), "line 1: .*save the file as UTF-8"),
         (json.dumps(ROWS, indent=0).replace('"ok"', "ok", 1), "line 12: .*JSON is malformed"),
         (json.dumps(ROWS, indent=0)[:-40], "JSON is malformed"),
         (EDN.replace(":ok", ":okay", 1), 'line 2: .*"type" is "okay"'),

@@ -65,9 +65,8 @@ def read_settings(file_name: str, content: bytes) -> dict[str, str]:
     """
     if len(content) > MAX_CONFIG_BYTES:
         raise BadSettings(f"{file_name} is larger than {MAX_CONFIG_BYTES // 1024**2} MiB")
-    # Editors on Windows write these, and Locust reads its local code page there.
-    encoding = "utf-16" if content.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
-    text = content.decode(encoding, errors="replace")
+    # Stored loads have files from Windows, with comments in the code page that Locust reads there.
+    text = content.decode(json.detect_encoding(content), errors="replace")
     settings = _parse_toml(file_name, text) if file_name.endswith(".toml") else _parse_conf(file_name, text)
     for name, value in settings.items():
         if "\ufffd" in name + value or "\0" in name + value:

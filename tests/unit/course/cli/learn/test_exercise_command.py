@@ -53,10 +53,19 @@ def test_the_file_is_created_once_and_never_overwritten() -> None:
 
 def test_a_right_answer_passes_in_another_process_and_counts_as_done() -> None:
     Path("random.py").write_text("raise SystemExit('not the standard one')")
-    Path("mine.py").write_text("import os\nos.write(1, b'noise')\n" + LAMPORT.solution, encoding="utf-16")
+    Path("mine.py").write_text("import os\nos.write(1, b'noise')\n" + LAMPORT.solution, encoding="utf-8-sig")
     result = exercise("lamport-clock", "--file", "mine.py")
     assert result.exit_code == 0, result.output
     assert progress.read_done("exercises") == {"lamport-clock"}
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "latin-1"])
+def test_a_file_that_python_cannot_read_is_refused_and_left_as_it_is(encoding: str) -> None:
+    content = f"{LAMPORT.solution}# größer\n".encode(encoding)
+    Path("mine.py").write_bytes(content)
+    result = exercise("lamport-clock", "--file", "mine.py")
+    assert (result.exit_code, Path("mine.py").read_bytes()) == (1, content)
+    assert "UTF-8" in result.output
 
 
 def test_what_the_check_cannot_stop_by_itself_is_ended_from_outside() -> None:
