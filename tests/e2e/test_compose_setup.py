@@ -36,6 +36,7 @@ def test_a_service_that_needs_its_tables_starts_only_with_the_setup(world_lab: L
     arguments = ("find", str(file), "--budget=30s", f"--continue={tmp_path / 'found'}")
 
     refusal = world_lab.faultlab(*arguments, timeout_s=200)
+    assert "last exit code 1" in refusal.stderr
     assert "no such table: jars" in refusal.stderr
     assert "--setup 'web: COMMAND'" in refusal.stderr
 

@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
+from itertools import filterfalse, islice
 from typing import Final
 
 from rich.console import Console
@@ -17,24 +18,28 @@ from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.operator_pod import SELECTOR, OperatorPod
 from faultlab_cli.errors import CliError
 from faultlab_cli.running.runner import RunTarget
+from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_cli.world import contexts, lab
-from faultlab_search.compose import advice, images, isolation
+from faultlab_operator.judge.diagnosis.messages import Severity, is_access_log, parse_message
+from faultlab_search.compose import images, isolation
 from faultlab_search.compose.failures import StartError
 from faultlab_search.compose.folders import Builds, find_builds
 from faultlab_search.compose.front import choose_front, list_candidates, recheck_candidates
 from faultlab_search.compose.names import to_label
-from faultlab_search.compose.obstacles import is_dispensable
-from faultlab_search.compose.pods import Pods
+from faultlab_search.compose.obstacles import is_dispensable, list_applications
+from faultlab_search.compose.pods import SHORT_TAIL_LINES, Pods
 from faultlab_search.compose.project import ComposeOptions, find_host_access, load_project
 from faultlab_search.compose.setup import parse_steps
 from faultlab_search.compose.startup import Startup
-from faultlab_search.compose.symptoms import MISSING_TABLE, has_symptom
+from faultlab_search.compose.stores import identify_server
 from faultlab_search.compose.translation import PUBLISHED_SUFFIX, Translation
 from faultlab_search.compose.volumes import build_manifest
 from faultlab_search.find.fingerprints import read_folder_content
 
 MAX_COPIES: Final = 20
+MAX_QUOTED_LOGS: Final = 3
 REMOVAL_WAIT_S: Final = 60
+_SETUP_ADVICE: Final = "A command such as a migration runs before the load with --setup '{}: COMMAND'."
 _LABELS: Final = {
     CHAOS: "enabled",
     DIAGNOSTICS: "enabled",
@@ -116,9 +121,8 @@ class Copy:
         ]
         lines = [f"A copy of {self._options.file} runs {join_names(names)}, with fresh volumes."]
         lines += self.translation.list_notes()
-        for name, steps in self._builds.skipped.items():
-            if steps:
-                lines.append(f"Skipped in the build of {name}: {'; '.join(map(str, steps))}.")
+        for name in self._builds.skipped:
+            lines += self._describe_skipped_steps(name)
         lines += [f"Setup: {step}" for step in self.public_options.setup]
         if self._target.is_embedded:
             lines.append("The copy has no route out of the embedded world.")
@@ -207,22 +211,42 @@ class Copy:
         return name
 
     def explain_server_errors(self, front: str, errors: Mapping[str, int]) -> list[str]:
-        """Returns sentences on the requests to SERVICE:PORT that got a 5xx, given their statuses by name."""
-        name = self._find_service(front)
-        return advice.explain_server_errors(self._startup.pods, name, errors, has_setup=bool(self.setup))
+        """Returns notes on the requests to SERVICE:PORT that got a 5xx, given their statuses by name."""
+        pods = self._startup.pods
+        front_service = self._find_service(front)
+        logs = {}
+        # Behind a proxy, another service has the error. A store's log may only repeat it.
+        for name in dict.fromkeys([front_service, *list_applications(self._project.services)]):
+            for pod in pods.list_by_service(name)[:1]:
+                log = list(filterfalse(is_access_log, pods.read_log(pod, to_label(name))))
+                if any(parse_message([line]).severity >= Severity.ERROR for line in log):
+                    logs[name] = log
+        statuses = join_names(sorted(set(map(str, errors.values()))))
+        requests = escape_to_one_line(join_names([request[:100] for request in errors], limit=3))
+        notes = [f"{requests} got status {statuses}{'' if logs else ', and no service logged an error'}."]
+        notes += [
+            f"The log of {name} ends with:{pods.quote(log, SHORT_TAIL_LINES)}"
+            for name, log in islice(logs.items(), MAX_QUOTED_LOGS)
+        ]
+        return notes if self.setup else [*notes, _SETUP_ADVICE.format([front_service, *logs][-1])]
 
     @contextmanager
     def _explain_failure(self) -> Iterator[None]:
-        """Adds the likely cause and the remedies to a StartError of the block."""
+        """Adds to a StartError of the block how the service differs from Docker's, and the remedies."""
         try:
             yield
         except StartError as error:
             name = error.service
-            lines = [str(error), *advice.explain_withheld_files(name, error.log, self.translation)]
-            if len(lines) == 1:
-                lines += advice.explain_skipped_steps(name, error.log, self._builds.skipped.get(name, ()))
-            if has_symptom(error.log, MISSING_TABLE) and not self.setup:
-                lines.append(advice.explain_missing_tables(self._startup.pods, name))
+            service = self._project.services[name]
+            lines = [str(error), *self._describe_skipped_steps(name)]
+            has_bind_mount = any(mount["type"] == "bind" for mount in service.get("volumes", ()))
+            if has_bind_mount and (withheld := self.translation.volumes.files.withheld):
+                lines.append(
+                    f"Not copied: {escape_to_one_line(join_names(sorted(withheld), limit=20))}. "
+                    f"If {name} needs such a file, pass it through `env_file` or `secrets`."
+                )
+            if not self.setup and not identify_server(service):
+                lines.append(_SETUP_ADVICE.format(name))
             if self._target.is_embedded:
                 kind_advice = self._advise_kind(self.public_options)
                 lines.append(f"A kind cluster runs the real image, as Docker does. {kind_advice}")
@@ -230,6 +254,10 @@ class Copy:
             if name not in self._candidates and is_dispensable(self._project.services, name):
                 lines[-1] += f" If the application does not need {name}, add --without {name}"
             raise CliError("\n".join(lines)) from error
+
+    def _describe_skipped_steps(self, name: str) -> Iterator[str]:
+        if steps := self._builds.skipped.get(name):
+            yield f"Skipped in the build of {name}: {'; '.join(steps)}."
 
     def _advise_kind(self, options: ComposeOptions) -> str:
         """Returns a sentence with the command that uses kind. There, `--allow-outside` would permit more."""

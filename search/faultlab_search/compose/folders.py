@@ -14,7 +14,6 @@ from faultlab_search.compose.translation import get_image
 
 if TYPE_CHECKING:
     from faultlab_embedded.images.folders.registry import Folder
-    from faultlab_embedded.images.folders.stage import SkippedStep
     from faultlab_embedded.images.resolver import Resolver
 
 _PLAIN_IMAGES: Final = {
@@ -31,7 +30,7 @@ class Builds(NamedTuple):
     """What the embedded world builds, by service."""
 
     folders: dict[str, "Folder"]
-    skipped: dict[str, list["SkippedStep"]]
+    skipped: dict[str, list[str]]
     """The steps that it does not run, without secrets."""
 
 
@@ -71,9 +70,7 @@ def find_builds(project: Project, obstacles: Obstacles) -> Builds:
                 else:
                     add_image_volumes(service, stage.volumes)
                     builds.folders[name] = folder
-                    builds.skipped[name] = [
-                        step._replace(description=masker.mask(step.description)) for step in stage.skipped
-                    ]
+                    builds.skipped[name] = [masker.mask(str(step)) for step in stage.skipped]
                     continue
             if not _can_run(resolver, image):
                 obstacles.images[name] = problem

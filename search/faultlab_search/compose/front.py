@@ -108,13 +108,11 @@ def _await_answers(startup: Startup, candidates: dict[str, list[int]]) -> dict[s
                     answering[name] = port
                     others_deadline = min(others_deadline, time.monotonic() + OTHER_ANSWERS_TIMEOUT_S)
         silent = [name for name in silent if name not in answering]
-        crashed = [name for name in silent if startup.has_crashed(name)]
+        crashed = [name for name in silent if startup.exits.get(name)]
     if crashed or not answering:
         raise startup.build_error([*crashed, *candidates][0], "answers HTTP on no published port")
     for name in silent:
-        startup.console.print(
-            f"{name} answers HTTP on no published port, so it gets no load.", highlight=False
-        )
+        startup.report(name, f"{name} answers HTTP on no published port, so it gets no load.")
     return answering
 
 

@@ -1,7 +1,5 @@
-"""`--setup`: runs migrations and seeds in a copy, and proposes such a command where one is missing."""
+"""`--setup`: runs migrations and seeds in a copy."""
 
-import re
-import shlex
 import time
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
@@ -19,23 +17,8 @@ MAX_COMMAND_BYTES: Final = 2000
 """A command travels in a URL."""
 STEP_TIMEOUT_S: Final = 600
 SPARE_POD_TIMEOUT_S: Final = 120
-PROPOSAL_TIMEOUT_S: Final = 20
 EXIT_DELAY_S: Final = 2
 """How long a container's exit may take to show in its pod's status."""
-_PRINT_MIGRATIONS: Final = r"""
-for file in $named manage.py alembic.ini */manage.py */alembic.ini; do test -f "$file" && break; done || exit
-folder=$(dirname "$file")
-test "$folder" = . || prefix="cd $folder && "
-if ! command -v alembic >/dev/null && ! command -v django-admin >/dev/null; then
-  test -f uv.lock && runner="uv run "
-  test -f poetry.lock && runner="poetry run "
-fi
-case $file in *manage.py) echo "$prefix${runner}python manage.py migrate"; exit; esac
-set -- $(cd "$folder" && ${runner}alembic heads 2>/dev/null | grep 'head)' | cut -d' ' -f1)
-test $# -gt 1 && set -- "$@" heads || set -- head
-for revision; do echo "$prefix${runner}alembic upgrade $revision"; done
-"""
-"""Prints the commands that may migrate. Only the container knows its working directory and its PATH."""
 
 
 class SetupStep(NamedTuple):
@@ -67,7 +50,7 @@ def parse_steps(options: Sequence[str], services: Collection[str]) -> list[Setup
     return steps
 
 
-def run_step(pods: Pods, step: SetupStep, timeout_s: float = STEP_TIMEOUT_S) -> Outcome:
+def run_step(pods: Pods, step: SetupStep, timeout_s: float) -> Outcome:
     """Runs the command in the service's container, or in a spare pod if that does not keep running."""
     if before := _find_running_pod(pods, step.service):
         outcome = pods.run_script(before, step.command, timeout_s)
@@ -78,16 +61,6 @@ def run_step(pods: Pods, step: SetupStep, timeout_s: float = STEP_TIMEOUT_S) -> 
         if after and get_container_status(after)["state"] == get_container_status(before)["state"]:
             return outcome
     return _run_in_spare_pod(pods, step, timeout_s)
-
-
-def propose_setup(pods: Pods, service: str) -> list[str]:
-    """Returns the options of which one should migrate the service's database; none without a known tool."""
-    # The command may run a mounted copy of the code, with another SQLite file than the image's.
-    command = " ".join(pods.translation.project.services[service].get("command") or ())
-    named = " ".join(re.findall(r"[\w./-]*/manage\.py", command))
-    outcome = run_step(pods, SetupStep(service, f"named='{named}'{_PRINT_MIGRATIONS}"), PROPOSAL_TIMEOUT_S)
-    commands = outcome.lines[:5] if outcome.exit_code == 0 else []
-    return [shlex.join(["--setup", str(SetupStep(service, command))]) for command in commands]
 
 
 def _find_running_pod(pods: Pods, service: str) -> Document | None:

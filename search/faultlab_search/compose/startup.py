@@ -17,10 +17,15 @@ from faultlab_kube.wire import delete_options
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_search.compose.failures import Circumstances, Failure, FailureDetector, StartError
 from faultlab_search.compose.names import to_label
-from faultlab_search.compose.pods import Pods, get_container_status
+from faultlab_search.compose.pods import (
+    SHORT_TAIL_LINES,
+    TAIL_LINES,
+    Pods,
+    get_container_status,
+    list_unfinished_containers,
+)
 from faultlab_search.compose.setup import STEP_TIMEOUT_S, SetupStep, run_step
 from faultlab_search.compose.stores import identify_server
-from faultlab_search.compose.symptoms import TAIL_LINES
 from faultlab_search.compose.translation import SERVICE_LABEL, list_published_ports, may_exit, parse_seconds
 from faultlab_search.compose.volumes import build_manifest
 
@@ -46,7 +51,7 @@ class Startup:
         self.kube = pods.kube
         self.namespace = pods.namespace
         self.translation = pods.translation
-        self.console = console
+        self._console = console
         self.watched = list(self.translation.workloads)
         """The services that `observe` looks at."""
         self.ended: set[str] = set()
@@ -62,7 +67,6 @@ class Startup:
         self._started_at: dict[str, float] = {}
         self._ready: set[str] = set()
         self._restarted: set[str] = set()
-        self._stuck: set[str] = set()
         self._backing_off: set[str] = set()
         self._detectors: dict[tuple[str, str], FailureDetector] = {}
         """Each container's detector, by the pod's uid and the container's name."""
@@ -131,7 +135,7 @@ class Startup:
             elif time.monotonic() > report_at:
                 report_at = deadline
                 for name in sorted(self._created - self._ready):
-                    self._print(f"Still waiting for {name}{self.pods.quote(self._describe(name, 3))}")
+                    self.report(name, f"Still waiting for {name}.")
                 self._set_up_early()
             for name in waiting:
                 if name not in self._created and self._can_start(name):
@@ -151,7 +155,7 @@ class Startup:
             )
             if exit_code != 0:
                 ending = f", with exit code {exit_code}" if exit_code else ""
-                return StartError(self.pods, step.service, f"failed its setup{ending}", lines[-TAIL_LINES:])
+                return StartError(step.service, f"failed its setup{ending}", self.pods.quote(lines))
             del self._setup[0]
         return None
 
@@ -236,7 +240,7 @@ class Startup:
         for name, pods in examined.items():
             for pod in pods:
                 if failure := self._find_failure(name, pod):
-                    self._handle_failure(name, failure)
+                    self._handle_failure(name, pod, failure)
                     return
 
     def _observe_pod(self, name: str, workload: Document, pod: Document) -> None:
@@ -254,7 +258,7 @@ class Startup:
         if workload["kind"] == "Job":
             self.ended.add(name)
         elif may_exit(self.translation.project.services[name]):
-            self._print(f"{name} has ended, and stays stopped.{self.pods.quote(self._describe(name, 3))}")
+            self.report(name, f"{name} has ended, and stays stopped.")
             self.kube.delete(f"/apis/apps/v1/namespaces/{self.namespace}/deployments/{to_label(name)}")
             self.ended.add(name)
 
@@ -273,32 +277,27 @@ class Startup:
             # One that keeps exiting too may be waiting for this one, so it is no excuse for ever.
             is_waiting=any(self.exits.get(other, 0) < 2 for other in awaited & unready),
             may_be_waiting=unprobed or bool(unready - self._backing_off),
-            awaits_setup=bool(self._setup) and self._may_set_up_early,
-            is_store=name in self._stores,
+            may_get_new_pod=name not in self._stores | self._restarted and workloads[name]["kind"] != "Job",
             start_period_s=parse_seconds(service.get("healthcheck", {}).get("start_period", "")),
         )
-        status = pod.get("status", {})
-        unfinished = [init for init in status.get("initContainerStatuses", ()) if not init.get("ready")]
-        for container in (*unfinished, *status.get("containerStatuses", ())):
+        for container in list_unfinished_containers(pod):
             key = (pod["metadata"]["uid"], container["name"])
             detector = self._detectors.setdefault(key, FailureDetector(self.pods))
             if failure := detector.examine(pod, container, circumstances):
                 return failure
-            if detector.stuck_since:
-                self._stuck.add(name)
         return None
 
-    def _handle_failure(self, name: str, failure: Failure) -> None:
+    def _handle_failure(self, name: str, pod: Document, failure: Failure) -> None:
         """Raises StartError, unless the setup or a first restart may help."""
         if name not in self._stores and self._set_up_early():
             # New pods count their exits anew, and do not wait out a back-off.
             for other in sorted(self._created - self._ready | {name}):
                 self._restart(other)
-        elif failure.may_be_early and name not in self._restarted:
+        elif failure.may_be_early:
             self._restarted.add(name)
             self._restart(name)
         else:
-            raise StartError(self.pods, name, failure.problem, failure.log[-TAIL_LINES:])
+            raise StartError(name, failure.problem, self.pods.describe(pod))
 
     def _restart(self, name: str) -> None:
         """Replaces the pods of a service."""
@@ -311,10 +310,6 @@ class Startup:
             self.kube.delete(f"{self.pods.path}/{pod['metadata']['name']}", wait_s=START_TIMEOUT_S)
         if name in self._unmanaged or self.translation.workloads[name]["kind"] == "Job":
             self._create(name)
-
-    def has_crashed(self, name: str) -> bool:
-        """Returns whether the service has exited, or its log has shown a failure while it was running."""
-        return bool(self.exits.get(name)) or name in self._restarted | self._stuck
 
     def _has_probe(self, name: str) -> bool:
         return (
@@ -330,17 +325,20 @@ class Startup:
         return True
 
     def build_error(self, name: str, problem: str) -> StartError:
-        """Returns an error with the last warnings and log lines of the service."""
-        return StartError(self.pods, name, problem, self._describe(name))
+        """Returns an error with the state and the last log lines of the service."""
+        return StartError(name, problem, self._describe(name, TAIL_LINES))
 
-    def _describe(self, name: str, count: int = TAIL_LINES) -> list[str]:
-        """Returns the last warnings and log lines of the service."""
-        for pod in self.pods.list_by_service(name):
-            return self.pods.list_warnings(pod) + self.pods.read_log(pod, to_label(name))[-count:]
-        return []
+    def report(self, name: str, sentence: str) -> None:
+        """Prints the sentence, and then the state and the last few log lines of the service."""
+        self._print(sentence + self._describe(name, SHORT_TAIL_LINES))
+
+    def _describe(self, name: str, log_lines: int) -> str:
+        """Returns `Pods.describe` for a pod of the service, preferably one that is not ready."""
+        pods = self.pods.list_by_service(name)
+        return self.pods.describe(min(pods, key=is_pod_ready), log_lines) if pods else ""
 
     def _print(self, text: str) -> None:
-        self.console.print(text, markup=False, highlight=False, soft_wrap=True)
+        self._console.print(text, markup=False, highlight=False, soft_wrap=True)
 
 
 def _build_revision_labels(name: str) -> dict[str, str]:

@@ -36,7 +36,7 @@ from faultlab_embedded.images.folders.files import (
 )
 from faultlab_embedded.images.folders.registry import Folder
 from faultlab_embedded.images.folders.shell import Shell
-from faultlab_embedded.images.folders.stage import Install, Provides, SkippedStep, Stage
+from faultlab_embedded.images.folders.stage import Install, SkippedStep, Stage
 from faultlab_embedded.images.versions import get_tag, normalize, parse
 
 REQUIREMENTS = "requirements.txt"
@@ -263,9 +263,9 @@ class _DockerfileInterpreter:
         if not instruction.text:
             raise ValueError(f"{keyword} needs an argument")
 
-    def _skip(self, description: str, instruction: Instruction, provides: Provides = "files") -> None:
+    def _skip(self, description: str, instruction: Instruction) -> None:
         """Records that the build leaves out the described part, with the instruction's line number."""
-        self._stage.skipped.append(SkippedStep(description, instruction.line, provides))
+        self._stage.skipped.append(SkippedStep(description, instruction.line))
 
     def _skip_and_search(self, description: str, instruction: Instruction) -> None:
         """Skips an instruction that may bring pip settings along, and searches it for index hints."""
@@ -323,7 +323,7 @@ class _DockerfileInterpreter:
             version = re.search(r"python-?(3\.\d+)", base)
             self._stage = Stage(python=version[1] if version else "", base=base)
             if not _UV_IMAGE.search(base):
-                self._skip(f"FROM {base}", instruction, "programs")
+                self._skip(f"FROM {base}", instruction)
         for path in base_image.list_directories(self._stage.python):
             self._stage.add_directory(path)
         self._renamed = {}
@@ -398,7 +398,7 @@ class _DockerfileInterpreter:
                 settings = dockerfile.expand_word(value, stage.variables).split(",")
                 self._mount(shell, dict(setting.partition("=")[::2] for setting in settings))
         if skipped := commands.apply_script(shell, script):
-            self._skip(f"RUN {', '.join(skipped)}", instruction, _guess_provides(script))
+            self._skip(f"RUN {', '.join(skipped)}", instruction)
 
     def _mount(self, shell: Shell, mount: Mapping[str, str]) -> None:
         """Applies one `--mount` option of a RUN instruction to its shell.
@@ -559,15 +559,6 @@ def _add_sync_of_command(shell: Shell) -> None:
             syncs = not run.get_option("--no-sync") and not shell.variables.get("UV_NO_SYNC")
             if syncs and projects.find_upwards(shell, shell.directory, "pyproject.toml"):
                 projects.add_install(shell, run)
-
-
-def _guess_provides(script: str) -> Provides:
-    """Returns what the image may lack if a part of this RUN script is skipped."""
-    if re.search(r"\b(apt|apt-get|apk|dnf|microdnf|yum)\s[^&;]*\b(install|add)\b", script):
-        return "programs"
-    if re.search(r"\b(pip[\d.]*|uv|poetry|pdm|pipenv|conda|setup\.py)\s[^&;]*\b(install|sync)\b", script):
-        return "python_packages"
-    return "files"
 
 
 def _make_executable(tree: Tree) -> Tree:

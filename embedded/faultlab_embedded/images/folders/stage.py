@@ -3,7 +3,7 @@
 import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 from faultlab_embedded.images.folders import base_image, indexes
 from faultlab_embedded.images.folders.files import Tree, get_subtree, to_absolute
@@ -45,10 +45,6 @@ class Install(NamedTuple):
     """Whether all local code runs from the image's own files, so that editing it needs no reinstall."""
 
 
-Provides = Literal["programs", "python_packages", "files"]
-"""What an image may lack without a step. `programs` includes system libraries."""
-
-
 class SkippedStep(NamedTuple):
     """A part of a Dockerfile that a real build would execute, and the embedded world does not."""
 
@@ -56,7 +52,6 @@ class SkippedStep(NamedTuple):
     """Such as `RUN apt-get update, apt-get install`. It has no arguments, which may be passwords."""
     line: int = 0
     """The line in the Dockerfile, or 0 if the step has none."""
-    provides: Provides = "files"
 
     def __str__(self) -> str:
         return f"{self.description} (line {self.line})" if self.line else self.description

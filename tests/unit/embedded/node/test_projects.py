@@ -264,11 +264,11 @@ def test_an_editable_project_runs_from_its_path_in_the_image(tmp_path: Path) -> 
     assert (site / "a.pth").read_text() == "/app/src\n/final/sources/1/lib\n"
 
 
-def test_skipped_steps_say_what_they_would_provide(tmp_path: Path) -> None:
+def test_skipped_steps_are_listed_with_their_lines(tmp_path: Path) -> None:
     assert read(tmp_path, f"{APP}RUN apk add curl\nRUN pdm install\nRUN make", {}).skipped == [
-        SkippedStep("RUN apk add", 4, "programs"),
-        SkippedStep("RUN pdm install", 5, "python_packages"),
-        SkippedStep("RUN make", 6, "files"),
+        SkippedStep("RUN apk add", 4),
+        SkippedStep("RUN pdm install", 5),
+        SkippedStep("RUN make", 6),
     ]
 
 

@@ -1,9 +1,11 @@
 """The life of a Compose file's copy, with stand-ins for Compose, the cluster and the search."""
 
+import itertools
 import json
 import shlex
-import subprocess
+from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import httpx
 import pytest
@@ -77,14 +79,14 @@ class Cluster(kube.Kube):
         self.delays[name] = self.delays.get(name, 1) - 1
         is_ready = self.delays[name] < 0 and name not in self.restarts
         self.events.append(f"ready {name}" if is_ready else f"run {name}")
-        container = {"name": name, "state": {"running": {}}, "restartCount": 0}
+        container = {"name": name, "state": {"running": {}}, "restartCount": 0, "ready": is_ready}
         if is_ready and (self.kinds[name] == "Job" or name == "fixtures"):
             container["state"] = {"terminated": {"exitCode": 0}}
         if name in self.restarts:
             self.restarts[name] += 1
             container["restartCount"] = self.restarts[name]
             container["state"] = {"waiting": {"reason": "CrashLoopBackOff"}}
-            container["lastState"] = {"terminated": {"exitCode": 1}}
+            container["lastState"] = {"terminated": {"exitCode": 1, "reason": "Error"}}
         status = {
             "conditions": [{"type": "Ready", "status": str(is_ready)}],
             "containerStatuses": [container],
@@ -93,11 +95,11 @@ class Cluster(kube.Kube):
         return [{"metadata": {"name": name, "uid": name}, "spec": spec, "status": status}]
 
     def run_script(self, pod: dict, script: str, _timeout_s: float) -> Outcome:
-        """Knows `migrate`, after which no service exits, and `fail`. Any other script prints a migration."""
+        """Knows `migrate`, after which no service exits, and `fail`."""
         self.events.append(f"{script} in {pod['metadata']['name']}")
         if script == "migrate":
             self.restarts.clear()
-        return Outcome(3, ["two heads"]) if script == "fail" else Outcome(0, ["alembic upgrade head"])
+        return Outcome(3, ["two heads"]) if script == "fail" else Outcome(0, [])
 
     def answer(self, request: httpx.Request) -> httpx.Response:
         name = request.url.path.rpartition("/")[2]
@@ -142,7 +144,6 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.setattr(startup, "POLL_INTERVAL_S", 0)
     monkeypatch.setattr(setup, "EXIT_DELAY_S", 0)
     monkeypatch.setattr(failures, "LOG_INTERVAL_S", 0)
-    monkeypatch.setattr(failures, "STUCK_S", 0)
     monkeypatch.setattr(Pods, "run_script", cluster.run_script)
     return cluster
 
@@ -238,60 +239,62 @@ def test_the_profiles_are_named_if_every_service_has_one(monkeypatch) -> None:
     assert "COMPOSE_PROFILES=dev" in error
 
 
-def test_a_failed_start_shows_the_masked_log_and_leaves_nothing(cluster: Cluster) -> None:
+def test_a_failed_start_shows_the_state_and_the_masked_log_and_leaves_nothing(cluster: Cluster) -> None:
     cluster.restarts["web"] = 0
-    cluster.logs["web"] = "cannot use canary123\x07"
+    cluster.logs["web"] = "long ago\n" + "starting\n" * 50 + "cannot use canary123\x07\n" + "  at load\n" * 40
     error = find(web=WEB | {"environment": {"DB_PASSWORD": "canary123"}})
+    assert_mentions(error, "web keeps exiting", "CrashLoopBackOff", "3 restarts", "exit code 1")
     assert "cannot use __MASKED__\\x07" in error
+    assert "long ago" not in error
     assert "--without" not in error
     assert cluster.namespaces == {"compose-shop"}
 
 
-@pytest.mark.parametrize(
-    ("log", "restarts"),
-    [("sh: 1: uv: not found", 1), ("KeyError: 'MODE'", 3), ("sh: tput: not found\nConnection refused", 3)],
-)
-def test_the_plainer_the_cause_the_sooner_a_start_fails(cluster: Cluster, log: str, restarts: int) -> None:
+def test_a_secret_is_masked_also_if_the_quoted_lines_begin_within_it(cluster: Cluster) -> None:
+    secret = "first-half-0815\ncanary-half-4711"
     cluster.restarts["web"] = 0
-    cluster.logs["web"] = log
-    assert "web keeps exiting" in find(web=WEB)
-    assert cluster.restarts["web"] == restarts
+    cluster.logs["web"] = secret + "\nstarting" * 49
+    error = find(web=WEB | {"environment": {"SIGNING_SECRET": secret}})
+    assert "__MASKED__" in error
+    assert "canary" not in error
 
 
-def test_a_refused_connection_gets_a_second_try_after_the_store_is_ready(cluster: Cluster) -> None:
+def test_a_failed_init_container_is_shown_in_place_of_the_service(cluster: Cluster, monkeypatch) -> None:
+    def list_pods(_pods: Pods, _name: str) -> list[dict]:
+        ended = {"exitCode": 137, "reason": "OOMKilled", "message": "killed by the kernel"}
+        init = {"name": "fill", "restartCount": 3, "state": {"terminated": ended}}
+        waiting = {"name": "web", "state": {"waiting": {"reason": "PodInitializing"}}}
+        status = {"initContainerStatuses": [init], "containerStatuses": [waiting]}
+        return [{"metadata": {"name": "web", "uid": "web"}, "status": status}]
+
+    monkeypatch.setattr(Pods, "list_by_service", list_pods)
+    cluster.logs["fill"] = "unpacking"
+    assert_mentions(find(web=WEB), "fill", "137", "OOMKilled", "killed by the kernel", "unpacking")
+
+
+def test_a_service_gets_a_second_try_after_the_store_is_ready(cluster: Cluster) -> None:
     cluster.restarts["web"] = 0
     cluster.delays["db"] = 2
-    cluster.logs["web"] = "Connection refused"
     assert "web keeps exiting" in find(web=WEB, db={"image": "postgres"})
     assert cluster.restarts["web"] == 4
 
 
-def test_a_long_stack_does_not_hide_the_error_before_it(cluster: Cluster) -> None:
-    cluster.restarts["web"] = 0
-    cluster.logs["web"] = (
-        "Error: Cannot find module 'jar'\n" + "    at load (node:internal/loader:9:1)\n" * 20
-    )
-    assert "Cannot find module 'jar'" in find(web=WEB)
-    assert cluster.restarts["web"] == 1
-
-
 @pytest.mark.parametrize(
-    ("warning", "start_period", "stops"),
+    ("warning", "check", "stops"),
     [
-        ("Readiness probe failed: status 503", "0s", True),
-        ("Readiness probe failed: status 503", "1h", False),
-        ("Readiness probe failed: Connection refused", "0s", False),
-        ("0/3 nodes have the claim", "0s", False),
+        ("Readiness probe failed: status 503", {}, True),
+        ("Readiness probe failed: status 503", {"start_period": "1h"}, False),
+        ("Readiness probe failed: status 503", {"retries": 100}, False),
+        ("0/3 nodes have the claim", {}, False),
     ],
 )
 def test_a_failing_health_check_stops_the_start_unless_the_service_may_be_slow(
-    cluster: Cluster, monkeypatch, warning: str, start_period: str, stops: bool
+    cluster: Cluster, monkeypatch, warning: str, check: dict, stops: bool
 ) -> None:
-    monkeypatch.setattr(failures, "QUIET_S", -1)
+    monkeypatch.setattr(failures, "time", Mock(monotonic=partial(next, itertools.count(step=5))))
     monkeypatch.setattr(Pods, "list_warnings", lambda *_: [warning])
     cluster.delays["web"] = 20
-    check = {"test": ["CMD", "check"], "start_period": start_period, "retries": 100}
-    output = find(web=WEB | {"healthcheck": check})
+    output = find(web=WEB | {"healthcheck": {"test": ["CMD", "check"], **check}})
     assert warning in output if stops else cluster.searches
 
 
@@ -308,27 +311,29 @@ def test_exits_do_not_count_while_a_store_is_starting(cluster: Cluster) -> None:
     assert cluster.restarts["web"] == 21
 
 
-RELOADER = 'INFO: Started reloader process\nTraceback (most recent call last):\n  File "app.py", line 1\n'
+def test_a_service_that_never_listens_is_shown_while_the_command_waits(cluster, monkeypatch) -> None:
+    monkeypatch.setattr(startup, "time", Mock(monotonic=partial(next, itertools.count(step=10))))
+    cluster.delays["web"] = 8
+    cluster.logs["web"] = "Waiting for the database"
+    assert_mentions(find(web=WEB), "Still waiting", "running, not ready", "Waiting for the database")
+    cluster.delays["web"] = 100
+    assert_mentions(find(web=WEB), "10 minutes", "running, not ready", "Waiting for the database")
 
 
-@pytest.mark.parametrize(
-    ("log", "problem", "restarts"),
-    [
-        ("entrypoint.sh: 7: nc: not found\n" * 5, "keeps repeating", 0),
-        (RELOADER + "ModuleNotFoundError: No module named 'jar'", "has crashed", 0),
-        (RELOADER + "ConnectionRefusedError", "has crashed", 1),
-        (RELOADER + "ConnectionRefusedError\nRetrying in 30 s", None, 0),
-        ('Welcome to Node.js.\nType ".help" for more information.\n> ', "runs only an interactive prompt", 0),
-        ("entrypoint.sh: 2: tput: not found", None, 0),
-        ("Waiting for the database\n" * 50, None, 0),
-    ],
-)
-def test_a_running_service_fails_only_if_its_log_says_so(cluster, log, problem, restarts) -> None:
-    cluster.delays["web"] = 20
-    cluster.logs["web"] = log
-    output = find(web=WEB)
-    assert f"web {problem}" in output if problem else cluster.searches
-    assert cluster.events.count("delete web") == restarts
+@pytest.mark.parametrize(("store_delay", "new_pods"), [(0, 0), (5, 1)])
+def test_a_quiet_service_that_started_before_its_store_gets_one_new_pod(
+    cluster: Cluster, monkeypatch, store_delay: int, new_pods: int
+) -> None:
+    monkeypatch.setattr(failures, "QUIET_S", -1)
+    cluster.delays = {"web": 20, "db": store_delay}
+    find(web=WEB, db={"image": "postgres"})
+    assert (cluster.events.count("delete web"), len(cluster.searches)) == (new_pods, 1)
+
+
+def test_a_silent_candidate_is_passed_over_with_its_log(cluster: Cluster) -> None:
+    cluster.logs["shop"] = "app crashed"
+    output = find(shop=WEB | {"ports": [{"target": 22}]}, gauge=WEB)
+    assert_mentions(output, "shop", "no load", "running, ready", "app crashed")
 
 
 def test_a_candidate_that_has_crashed_is_not_passed_over(cluster: Cluster, monkeypatch) -> None:
@@ -379,64 +384,35 @@ def test_a_failed_setup_stops_with_its_output(cluster: Cluster) -> None:
 def test_a_service_that_exits_for_lack_of_tables_is_set_up_in_a_spare_pod(cluster: Cluster) -> None:
     cluster.restarts["web"] = 0
     cluster.logs["web"] = 'relation "jars" does not exist'
-    assert "--setup 'web: alembic upgrade head'" in find(web=WEB)
+    assert "--setup 'web: COMMAND'" in find(web=WEB)
     find("--setup 'web: migrate'", web=WEB)
     (spare,) = (name for name in cluster.kinds if name != "web")
     assert cluster.events.index(f"migrate in {spare}") < cluster.events.index("delete web")
-    assert cluster.events.count(f"delete {spare}") == 2
+    assert cluster.events.count(f"delete {spare}") == 1
     assert len(cluster.searches) == 1
 
 
 def test_a_server_error_is_explained_by_the_service_that_logged_it(cluster: Cluster, monkeypatch) -> None:
     notes = []
-    cluster.logs["api"] = 'Error: relation "canary123" does not exist\nERROR: status 500\nGET /ping 200'
+    cluster.logs["api"] = 'Error: relation "canary123" does not exist\n' + '"GET /ping HTTP/1.1" 200 -\n' * 20
+    cluster.logs["web"] = "Listening on port 5678"
     monkeypatch.setattr(
         FindCommand,
         "execute",
         lambda command: notes.extend(command.explain_server_errors({"GET /jars": 500})),
     )
     find(web=WEB, api={"image": "api", "restart": "always", "environment": {"DB_PASSWORD": "canary123"}})
-    assert 'api logged: Error: relation "__MASKED__" does not exist' in notes[0]
-    assert "--setup 'api: alembic upgrade head'" in notes[1]
-    cluster.logs["api"] = "RuntimeError: the schema is missing"
-    find(web=WEB, api={"image": "api", "restart": "always"})
-    assert "--setup 'api: COMMAND'" in notes[-1]
-
-
-@pytest.mark.parametrize(
-    ("files", "command", "proposal"),
-    [
-        (["manage.py"], [], "python manage.py migrate"),
-        (["manage.py", "a/b/manage.py"], ["python", "a/b/manage.py"], "cd a/b && python manage.py migrate"),
-        (["src/alembic.ini"], [], "cd src && alembic upgrade head"),
-        ([], [], "COMMAND"),
-    ],
-)
-def test_the_proposed_setup_suits_the_containers_files(
-    cluster, monkeypatch, files, command, proposal
-) -> None:
-    def run_script(_pods: Pods, _pod: dict, script: str, _timeout_s: float) -> Outcome:
-        process = subprocess.run(
-            ["sh", "-c", f"alembic() {{ :; }}; {script}"], capture_output=True, text=True
-        )
-        return Outcome(process.returncode, process.stdout.splitlines())
-
-    for file in map(Path, files):
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.touch()
-    monkeypatch.setattr(Pods, "run_script", run_script)
-    cluster.restarts["web"] = 0
-    cluster.logs["web"] = "no such table: jars"
-    assert f"--setup 'web: {proposal}'" in find(web=WEB | {"command": command})
+    assert_mentions(notes[0], "GET /jars", "500")
+    assert_mentions(notes[1], "api", 'relation "__MASKED__" does not exist')
+    assert "/ping" not in notes[1]
+    assert "--setup 'api: COMMAND'" in notes[2]
 
 
 def test_a_file_that_was_not_copied_is_named_with_its_remedy(cluster: Cluster) -> None:
     Path(".env").write_text("COLOUR=green")
     cluster.restarts["web"] = 0
-    cluster.logs["web"] = "sh: 1: .: cannot open /app/.env: No such file"
     error = find(web=WEB | {"volumes": [{"type": "bind", "source": str(Path.cwd()), "target": "/app"}]})
-    assert ".env was not copied" in error
-    assert "target: /app/.env" in error
+    assert_mentions(error, "Not copied: .env", "env_file")
 
 
 def test_a_run_gets_the_values_that_it_must_mask(cluster: Cluster) -> None:

@@ -7,9 +7,7 @@ import pytest
 from typer.testing import CliRunner
 
 from faultlab_cli.main import app
-from faultlab_embedded.images.folders.stage import SkippedStep
-from faultlab_search.compose import project, symptoms
-from faultlab_search.compose.advice import explain_skipped_steps
+from faultlab_search.compose import project
 
 PORTS = {"ports": [{"target": 8000}]}
 SOCKET = {"volumes": [{"type": "bind", "source": "/run/docker.sock", "target": "/run/docker.sock"}]}
@@ -66,19 +64,3 @@ def test_only_a_service_beside_the_application_is_proposed_for_leaving_out() -> 
 def test_the_plan_lists_the_skipped_steps() -> None:
     web = build("web", "FROM python:3.11\nRUN apt-get install -y jq") | PORTS
     assert "Skipped in the build of web: RUN apt-get install (line 2)." in plan(web=web)
-
-
-@pytest.mark.parametrize(
-    ("line", "blamed"),
-    [("sh: 1: jq: not found", ["apt-get"]), ("No such file: app.css", ["make"]), ("KeyError: 'MODE'", [])],
-)
-def test_only_a_skipped_step_that_explains_the_log_is_named(line: str, blamed: list[str]) -> None:
-    steps = [SkippedStep("RUN apt-get", 2, "programs"), SkippedStep("RUN make", 3, "files")]
-    sentence = "".join(explain_skipped_steps("web", [line], steps))
-    assert [word for word in ("apt-get", "make") if word in sentence] == blamed
-
-
-def test_the_error_of_a_gunicorn_worker_is_not_hidden_by_the_masters() -> None:
-    log = ["ImportError: cannot import name 'quote'", "[INFO] Worker exiting", *["  frame"] * 30]
-    assert symptoms.lacks_code(symptoms.drop_noise([*log, "HaltServer 'Worker failed to boot.'"]))
-    assert symptoms.drop_noise(log) == log
