@@ -100,7 +100,7 @@ def extract_state(values: Mapping[str, Any], statuses: Sequence[str]) -> dict[st
 
 @dataclass
 class Create:
-    """An acknowledged create. `name`, `shows`, `states` and `pending` are from its `Call`."""
+    """An acknowledged create. `name`, `shows` and `states` are from its `Call`."""
 
     name: str
     request: tuple[str, bytes | None]
@@ -108,7 +108,6 @@ class Create:
     status: int
     shows: str
     states: Sequence[Mapping[str, Any]]
-    pending: Mapping[str, Any]
     path: str = ""
     """Where the object is read. Empty if the response had no id."""
     state: State = State.UNKNOWN
@@ -119,6 +118,11 @@ class Create:
     def key(self) -> str:
         """The object's id, as it is written in its path."""
         return _get_last_segment(self.path)
+
+    @property
+    def is_job(self) -> bool:
+        """Whether the object shows work that goes on after its create."""
+        return bool(self.states)
 
     def classify(self, response: Any) -> State:
         """Returns what the response to a read of `path` shows, and notes the state of its job."""
@@ -133,12 +137,11 @@ class Create:
             # The service may rewrite the text. But the text of another create means that its id was reused.
             is_found = self.shows in response.text or (has_id and not _UNIQUE_TEXT.search(response.text))
         if not is_found:
-            # Without `shows`, as in a file of 0.5.0, nothing says that a stored object would look different.
+            # Without `shows`, nothing says that a stored object would look different.
             return State.LOST if self.shows else State.UNKNOWN
-        values = read_values(response)
         if not self.states:
-            is_pending = any(values.get(name) == first for name, first in self.pending.items())
-            return State.PENDING if is_pending else State.SETTLED
+            return State.SETTLED
+        values = read_values(response)
         *earlier, end = self.states
         self.job_state = extract_state(values, [name for name, value in end.items() if value is not True])
         if end.items() <= self.job_state.items():
@@ -232,7 +235,7 @@ class CreateAudit:
 
     def _list_recent_jobs(self) -> list[Create]:
         """Returns the jobs that were accepted after the recovery. Earlier ones may have met a fault."""
-        jobs = [create for create in self.acknowledged if create.states or create.pending]
+        jobs = [create for create in self.acknowledged if create.is_job]
         return [create for create in jobs if create.acknowledged_s > jobs[-1].acknowledged_s - RECENT_S]
 
     def find_duplicates(self, host: str) -> list[str]:

@@ -13,11 +13,12 @@ import string
 import threading
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 from uuid import uuid4
 
-from faultlab.load.api_audit import Create, CreateAudit, count_listings, read_fields
+from faultlab.load.api_audit import Create, CreateAudit, State, count_listings, read_fields, read_values
 
 USER_NAME = re.compile("user_?name|login", re.I)
 
@@ -48,7 +49,7 @@ class Call(NamedTuple):
     audit: "Call | None" = None  # Reads what this call has created.
     shows: str = ""  # The text by which the audit recognizes the object, or {id} if only its id does.
     is_action: bool = False  # Whether a POST may change the objects whose ids it gets.
-    pending: Mapping[str, Any] = {}  # In files up to 0.6.0, the values that an object has until its job ends.
+    pending: Mapping[str, Any] = {}  # See `FileClient`.
     listed_by: str = ""  # The read, with the same ids, that lists each new object once.
     states: Sequence[Mapping[str, Any]] = ()  # Those of the object's job without faults. The last is its end.
 
@@ -160,19 +161,14 @@ class Client:
                 self.listed.setdefault(build_path(Call(call.listed_by), ids), set()).add(unique)
             if call.audit:
                 shows = self.fill(call.shows, unique)
-                create = Create(
-                    call.name, (target, body), response.status_code, shows, call.states, call.pending
-                )
+                create = Create(call.name, (target, body), response.status_code, shows, call.states)
                 with contextlib.suppress(KeyError):
-                    create.path = build_path(call.audit, [fields[field] for _, field in call.audit.ids])
-                self.acknowledged.append(create)
+                    create.path = build_path(call.audit, [fields[name] for _, name in call.audit.ids])
+                self._acknowledge(call, create)
         return response
 
-    def send_any(self, calls: Sequence[Call]) -> None:
-        """Sends a random one of the calls, unless there is none or it lacks an id. Files of 0.5.0 use it."""
-        # An id is missing if a list is empty, or after a failed request, which Locust has recorded.
-        with contextlib.suppress(LookupError):
-            self.send(random.choice(calls))
+    def _acknowledge(self, _call: Call, create: Create, /) -> None:
+        self.acknowledged.append(create)
 
     def log_in(self, login: Login) -> bool:
         """Signs up once, logs in, and adds the credential to the headers. Returns whether it got one."""
@@ -188,12 +184,47 @@ class Client:
             response = self.send(call, self.name)
         if not 200 <= response.status_code < 300:
             return False
-        for field, value in read_fields(response).items():
-            if re.fullmatch(r"(.*\.)?((access|auth)_?token|token|access|jwt|(api_?)?key)", field, re.I):
+        for name, value in read_fields(response).items():
+            if re.fullmatch(r"(.*\.)?((access|auth)_?token|token|access|jwt|(api_?)?key)", name, re.I):
                 self.headers[header] = f"{prefix}{value}"
         if response.cookies:
             self.headers["Cookie"] = "; ".join(map("=".join, response.cookies.items()))
         return self.headers != self._given_headers
+
+
+class FileClient(Client):
+    """The client that a Locust file gets. It adds what only the files in stored searches use.
+
+    Those of 0.5.0 call `send_any`. Those of 0.6.0 describe a job by `Call.pending`, in place of `states`.
+    """
+
+    def send_any(self, calls: Sequence[Call]) -> None:
+        """Sends a random one of the calls, unless there is none or it lacks an id."""
+        # An id is missing if a list is empty, or after a failed request, which Locust has recorded.
+        with contextlib.suppress(LookupError):
+            self.send(random.choice(calls))
+
+    def _acknowledge(self, call: Call, create: Create, /) -> None:
+        self.acknowledged.append(
+            _PendingCreate(**vars(create), pending=call.pending) if call.pending else create
+        )
+
+
+@dataclass
+class _PendingCreate(Create):
+    """A create whose job has ended once its object has none of the values in `pending`."""
+
+    pending: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def is_job(self) -> bool:
+        return True
+
+    def classify(self, response: Any) -> State:
+        state = super().classify(response)
+        values = read_values(response)
+        is_pending = any(values.get(name) == first for name, first in self.pending.items())
+        return State.PENDING if state is State.SETTLED and is_pending else state
 
 
 def find_user_name(sign_up: Call) -> str:
@@ -222,7 +253,7 @@ class Api(CreateAudit):
         self._login_lock = threading.Lock()
         self._account: Client | None = None
 
-    def connect(self, session: Any, timeout_s: float) -> Client:
+    def connect(self, session: Any, timeout_s: float) -> FileClient:
         """Returns a client that sends through a Locust user's session, and logs in again after a 401."""
 
         def request(method: str, path: str, **options: Any) -> Any:
@@ -231,7 +262,7 @@ class Api(CreateAudit):
                 self.log_in(session.base_url)
             return response
 
-        client = Client(request, self.calls, self.headers)
+        client = FileClient(request, self.calls, self.headers)
         client.acknowledged = self.acknowledged
         client.listed = self.listed
         client.listings = self.listings

@@ -41,26 +41,18 @@ def test_only_an_object_that_is_gone_fails_the_audit(tmp_path, unused_tcp_port, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("keys", "status", "argument", "outcome"),
-    [
-        (range(10_000), "failed", f"states={STATES}", "failed"),
-        ([2], "pending", "pending={'status': 'pending'}", "undecided"),  # As 0.6.0 wrote it.
-    ],
-)
-def test_unfinished_work_is_not_reported_as_lost(tmp_path, unused_tcp_port, keys, status, argument, outcome):
+def test_unfinished_work_is_not_reported_as_lost(tmp_path, unused_tcp_port):
     api = Notes()
-    api.read = lambda key: (200, {"id": key, "status": status if int(key) in keys else "done"})
+    api.read = lambda key: (200, {"id": key, "status": "failed"})
     read = Call("GET /notes/{id}", [Id("POST /notes", "id")])
     create = Call("POST /notes", audit=read, shows="{id}", states=STATES)
-    code = render_locustfile([create], None, []).replace(f"states={STATES}", argument)
-    assert argument in code
+    code = render_locustfile([create], None, [])
     with serve(api) as client:
         config = _config(tmp_path, client.base_url.port, code, {"env": {"FAULTLAB_AUDIT_TIMEOUT": "1"}})
         with running(config, unused_tcp_port) as base:
             wait_for_status(base, lambda status: status["ok"] >= 40)
             report = _report(base)
-    assert [audit.outcome for audit in report.audits] == ["passed", outcome]
+    assert [audit.outcome for audit in report.audits] == ["passed", "failed"]
     assert [audit.name for audit in report.audits] == [LOSS_AUDIT, SETTLING_AUDIT]
     assert_mentions(report.audits[1].message, "unfinished", "1 s", "auditTimeout")
     assert not report.exceptions

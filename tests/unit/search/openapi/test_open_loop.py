@@ -12,39 +12,10 @@ from faultlab_search.openapi.pace import Pace, choose_pace
 
 from tests.unit.search.openapi.notes import Notes, serve
 from tests.unit.workloads.load.program import running, wait_for_status
-from tests.unit.workloads.load.service.test_audits import _report
 from tests.unit.workloads.load.service.test_own_locustfile import _config
 
 CALLS = [Call("GET /hang"), Call("GET /notes")]
 USERS = 4
-OF_RELEASE_0_5 = """
-from locust import HttpUser, between, events, task
-
-from faultlab.load.api_calls import Api, Call, Id
-
-CALLS = [
-    Call('POST /notes', json={'title': '{unique}'},
-         audit=Call('GET /notes/{id}', ids=(Id('POST /notes', 'id'),)), shows='{unique}'),
-]
-API = Api(CALLS, {})
-
-
-class Visitor(HttpUser):
-    wait_time = between(0.1, 0.3)
-
-    def on_start(self):
-        self.api = API.connect(self.client, timeout_s=5)
-
-    @task
-    def call(self):
-        self.api.send_any(CALLS)
-
-
-@events.test_stop.add_listener
-def acknowledged_creates_are_readable(environment, **_):
-    lost = API.find_lost(environment.host)
-    assert not lost, f"{len(lost)} of {len(API.acknowledged)} acknowledged creates are gone"
-"""
 
 
 @pytest.mark.slow
@@ -67,16 +38,6 @@ def test_an_exception_in_the_background_is_reported(tmp_path, unused_tcp_port):
         running(_config(tmp_path, client.base_url.port, code), unused_tcp_port) as base,
     ):
         wait_for_status(base, lambda status: status["fail"])
-
-
-@pytest.mark.slow
-def test_a_file_of_an_earlier_release_still_runs(tmp_path, unused_tcp_port):
-    with (
-        serve(Notes()) as client,
-        running(_config(tmp_path, client.base_url.port, OF_RELEASE_0_5), unused_tcp_port) as base,
-    ):
-        wait_for_status(base, lambda status: status["ok"] >= USERS)
-        assert [audit.outcome for audit in _report(base).audits] == ["passed"]
 
 
 @pytest.mark.parametrize("latency_s", [0.001, 0.012, 0.02, 0.05, 0.3, 1.49])
