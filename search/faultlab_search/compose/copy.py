@@ -121,8 +121,9 @@ class Copy:
         ]
         lines = [f"A copy of {self._options.file} runs {join_names(names)}, with fresh volumes."]
         lines += self.translation.list_notes()
-        for name in self._builds.skipped:
-            lines += self._describe_skipped_steps(name)
+        for name, steps in self._builds.skipped.items():
+            if steps:
+                lines.append(f"Skipped in the build of {name}: {'; '.join(steps)}.")
         lines += [f"Setup: {step}" for step in self.public_options.setup]
         if self._target.is_embedded:
             lines.append("The copy has no route out of the embedded world.")
@@ -232,13 +233,13 @@ class Copy:
 
     @contextmanager
     def _explain_failure(self) -> Iterator[None]:
-        """Adds to a StartError of the block how the service differs from Docker's, and the remedies."""
+        """Adds the remedies to a StartError of the block."""
         try:
             yield
         except StartError as error:
             name = error.service
             service = self._project.services[name]
-            lines = [str(error), *self._describe_skipped_steps(name)]
+            lines = [str(error)]
             has_bind_mount = any(mount["type"] == "bind" for mount in service.get("volumes", ()))
             if has_bind_mount and (withheld := self.translation.volumes.files.withheld):
                 lines.append(
@@ -254,10 +255,6 @@ class Copy:
             if name not in self._candidates and is_dispensable(self._project.services, name):
                 lines[-1] += f" If the application does not need {name}, add --without {name}"
             raise CliError("\n".join(lines)) from error
-
-    def _describe_skipped_steps(self, name: str) -> Iterator[str]:
-        if steps := self._builds.skipped.get(name):
-            yield f"Skipped in the build of {name}: {'; '.join(steps)}."
 
     def _advise_kind(self, options: ComposeOptions) -> str:
         """Returns a sentence with the command that uses kind. There, `--allow-outside` would permit more."""
