@@ -148,7 +148,7 @@ class Probes:
         receiver.expiry = loop.call_later(self._lifetime_s, self.close, [socket_id])
         self._receivers[socket_id] = receiver
         loop.add_reader(result, self._read_nonces, receiver)
-        return ProbeSocket(pod, result.getsockname()[1], socket_id, ipv6=result.family == socket.AF_INET6)
+        return ProbeSocket(pod, result.getsockname()[1], socket_id)
 
     def _read_nonces(self, receiver: _Receiver) -> None:
         """Stores the nonces of the probes that wait on the receiver's socket, and signals an arrival."""

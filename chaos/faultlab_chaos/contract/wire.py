@@ -63,14 +63,14 @@ class DropRule(msgspec.Struct, frozen=True, rename="camel"):
 
     pod: PodRef
     sources: tuple[str, ...]
-    """IPv4 addresses."""
-    ipv6_sources: tuple[str, ...] = ()
-    """IPv6 addresses. They are separate because agents of version 0.1.0 refuse them in `sources`.
-
-    Those agents cut only IPv4, which the probes reveal (`ProbeSocket.ipv6`).
-    """
+    """The IPv4 and IPv6 addresses of pods."""
     services: tuple[str, ...] = ()
     """Cluster IPs, from which replies come. Unlike a pod's address, the node may have them too (IPVS)."""
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        """The addresses of the pods and of the Services."""
+        return (*self.sources, *self.services)
 
 
 class Injection(msgspec.Struct, frozen=True, rename="camel", tag_field="kind"):
@@ -130,10 +130,7 @@ class NetworkInjection(Injection, frozen=True, tag="network"):
     """Limits the effects to packets from or to these ports."""
     seed: int = 0
     external: ExternalHosts | None = None
-    """External hosts to affect instead of the pods' peers.
-
-    Agents without the capability `external` ignore this.
-    """
+    """External hosts to affect instead of the pods' peers."""
 
 
 class ChildProcess(msgspec.Struct, frozen=True, rename="camel"):
@@ -163,8 +160,7 @@ class ProcessInjection(Injection, frozen=True, tag="process"):
     keeps_down: bool = False
     """Whether the agent itself pauses the replacements of `killed`.
 
-    Older agents ignore this, and not every runtime allows it, so known successors are listed in `held` as
-    well.
+    Not every runtime allows that, so known successors are listed in `held` as well.
     """
     children: tuple[tuple[PodRef, ChildProcess], ...] = ()
     """The one process to kill in each of these containers. Not together with `held` or `killed`."""
@@ -265,10 +261,6 @@ AnyInjection: TypeAlias = (
     | LieInjection
     | HttpInjection
 )
-"""The union of all injection types.
-
-An agent refuses a type that it does not know, so the operator reads the agent's capabilities first.
-"""
 
 
 class WantedInjections(msgspec.Struct, frozen=True, rename="camel"):
@@ -439,11 +431,6 @@ class ProbeSocket(msgspec.Struct, frozen=True, rename="camel"):
     port: int
     socket_id: str
     error: str = ""
-    ipv6: bool = False
-    """Whether the socket listens on IPv6 as well as IPv4.
-
-    Agents of version 0.1.0 omit this, and use only IPv4.
-    """
 
 
 class OpenedProbes(msgspec.Struct, frozen=True, rename="camel"):
@@ -488,7 +475,7 @@ class Capability(msgspec.Struct, frozen=True, rename="camel"):
     available: bool
     message: str = ""
     remedy: str = ""
-    """What to do if the capability is missing. Agents before version 0.3.0 omit this."""
+    """What to do if the capability is missing."""
 
 
 class Capabilities(msgspec.Struct, frozen=True, rename="camel"):
@@ -501,7 +488,3 @@ class Problem(msgspec.Struct, frozen=True, rename="camel"):
     """The body of an error response."""
 
     error: str
-
-
-Deafness = DropRule
-"""The released name of `DropRule`."""

@@ -39,14 +39,13 @@ from typing import Final, NamedTuple
 from faultlab_chaos import nft_encoding as nft
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_chaos.contract.traffic import BYPASS_PREFIX
-from faultlab_chaos.netlink import APPEND, CREATE, Message, attribute, nested
+from faultlab_chaos.netlink import Message, nested
 
-_SETS: Final = {4: ("ipv4", 7), 16: ("ipv6", 8), 2: ("ports", 13)}
-"""A set's name and nft's data type, by the length of its keys."""
-_RANGE_SETS: Final = {4: ("ranges4", 7), 16: ("ranges6", 8)}
+_SETS: Final = {"ipv4": 4, "ipv6": 16, "ports": 2}
+"""The length of each set's keys, in bytes."""
+_RANGE_SETS: Final = {"ranges4": 4, "ranges6": 16}
 _RETURNED: Final = struct.pack("=I", 0xFA01AB00)
 """The mark of a leaving packet that has been through the shaper."""
-_NETDEV: Final = 5
 _SET_INTERVAL = 0x4
 _INTERVAL_END = 0x1
 _INGRESS = 0
@@ -54,10 +53,8 @@ _EGRESS = 1
 _LINK_HEADER: Final = 0
 _META_PROTOCOL = 1
 _META_MARK = 3
-_META_L4PROTO = 16
 _META_PKTTYPE = 19
 _FIRST_LINK_LOCAL_ICMPV6_TYPE: Final = 130
-_ELEMENTS_PER_MESSAGE: Final = 500
 
 
 class Device(NamedTuple):
@@ -69,58 +66,49 @@ class Device(NamedTuple):
 
 def create(detour: Device, devices: Iterable[Device], *, outgoing: bool) -> list[Message]:
     """Returns a transaction that makes the table, with empty sets. It has the name of the detour."""
-    table = detour.name
-    messages = [_build_message(nft.NEW_TABLE, table, nft.number(2, nft.TABLE_OWNER))]
-    for sets, flags in ((_SETS, nft.SET_TIMEOUT), (_RANGE_SETS, nft.SET_TIMEOUT | _SET_INTERVAL)):
-        for length, (name, data_type) in sets.items():
-            key = nft.number(4, data_type) + nft.number(5, length)
-            identifier = nft.number(10, len(messages))
-            messages.append(
-                _build_message(nft.NEW_SET, table, attribute(2, name), nft.number(3, flags), key, identifier)
-            )
+    table = nft.Table(nft.NETDEV, detour.name)
+    messages = [
+        table.add(nft.TABLE_OWNER),
+        *table.add_sets(_SETS),
+        *table.add_sets(_RANGE_SETS, flags=nft.SET_TIMEOUT | _SET_INTERVAL),
+    ]
     return_rules: list[bytes] = []
     for device in devices:
         if outgoing:
-            messages += _build_chain(table, device.name, _EGRESS, _build_egress_rules(detour))
+            messages += table.add_chain(device.name, _EGRESS, _build_egress_rules(detour), device=device.name)
             is_from_device = nft.load(_LINK_HEADER, 6, 6) + nft.compare(device.mac)
             return_rules.append(is_from_device + _set_mark(_RETURNED) + _forward(device))
         else:
-            messages += _build_chain(table, device.name, _INGRESS, _build_ingress_rules(detour))
+            messages += table.add_chain(
+                device.name, _INGRESS, _build_ingress_rules(detour), device=device.name
+            )
     if return_rules:
-        messages += _build_chain(table, detour.name, _INGRESS, return_rules)
+        messages += table.add_chain(detour.name, _INGRESS, return_rules, device=detour.name)
     return nft.transaction(messages)
 
 
-def fill(table: str, timeouts_ms: Mapping[bytes, int], ranges: AddressSet, ranges_ms: int) -> list[Message]:
+def fill(detour: str, timeouts_ms: Mapping[bytes, int], ranges: AddressSet, ranges_ms: int) -> list[Message]:
     """Returns a transaction that replaces the diverted source addresses, source ports and ranges.
 
     To the kernel a timeout of 0 means forever, so such elements are left out.
     """
+    table = nft.Table(nft.NETDEV, detour)
     messages: list[Message] = []
-    for length, (name, _) in _SETS.items():
+    for name, length in _SETS.items():
         elements = [
-            _encode_element_prefix(key) + timeout_ms.to_bytes(8)
+            nft.element(key, timeout_ms)
             for key, timeout_ms in timeouts_ms.items()
             if len(key) == length and timeout_ms > 0
         ]
-        messages += _replace_elements(table, name, elements)
-    for length, (name, _) in _RANGE_SETS.items():
+        messages += table.replace_elements(name, elements)
+    for name, length in _RANGE_SETS.items():
         elements = [
-            _encode_element_prefix(first) + ranges_ms.to_bytes(8) + _encode_interval_end(last)
+            nft.element(first, ranges_ms) + _encode_interval_end(last)
             for first, last in ranges.intervals()
             if len(first) == length and ranges_ms > 0
         ]
-        messages += _replace_elements(table, name, elements)
+        messages += table.replace_elements(name, elements)
     return nft.transaction(messages)
-
-
-def _replace_elements(table: str, name: str, elements: list[bytes]) -> list[Message]:
-    """Returns the netlink messages that empty the set `name` and add the elements in batches."""
-    messages = [_build_message(nft.DELETE_ELEMENTS, table, attribute(2, name), flags=0)]
-    for start in range(0, len(elements), _ELEMENTS_PER_MESSAGE):
-        batch = nested(3, *elements[start : start + _ELEMENTS_PER_MESSAGE])
-        messages.append(_build_message(nft.NEW_ELEMENTS, table, attribute(2, name), batch))
-    return messages
 
 
 @lru_cache(maxsize=4096)
@@ -135,32 +123,13 @@ def _encode_interval_end(last: bytes) -> bytes:
     return nested(1, nft.value(1, following), nft.number(3, _INTERVAL_END))
 
 
-@lru_cache(maxsize=4096)
-def _encode_element_prefix(key: bytes) -> bytes:
-    """Encodes a set element without its eight-byte timeout.
-
-    Cached, as packets wait while renewals are encoded.
-    """
-    return nested(1, nft.value(1, key), attribute(4, bytes(8)))[:-8]
-
-
-def _build_chain(table: str, device: str, hook: int, rules: Iterable[bytes]) -> list[Message]:
-    """Returns the messages that add a chain with these rules to a device. The chain has the device's name."""
-    attached = nested(4, nft.number(1, hook), nft.number(2, 0), attribute(3, device))
-    messages = [_build_message(nft.NEW_CHAIN, table, attribute(3, device), attached, attribute(7, "filter"))]
-    chain = attribute(2, device)
-    return messages + [
-        _build_message(nft.NEW_RULE, table, chain, nested(4, rule), flags=CREATE | APPEND) for rule in rules
-    ]
-
-
 def _build_ingress_rules(detour: Device) -> list[bytes]:
     """Returns the rules that forward arriving packets to the detour by source address or source port."""
     forward = _forward(detour)
     ipv4 = _match_ethertype(0x0800)
     ipv6 = _match_ethertype(0x86DD)
-    tcp = _match_protocol(socket.IPPROTO_TCP)
-    udp = _match_protocol(socket.IPPROTO_UDP)
+    tcp = nft.match_protocol(socket.IPPROTO_TCP)
+    udp = nft.match_protocol(socket.IPPROTO_UDP)
     return [
         nft.meta(_META_PKTTYPE) + nft.compare(bytes([socket.PACKET_HOST]), nft.NOT_EQUAL) + nft.accept(),
         _match_neighbour_discovery() + nft.accept(),
@@ -168,12 +137,12 @@ def _build_ingress_rules(detour: Device) -> list[bytes]:
         + nft.load(nft.TRANSPORT_HEADER, 8, len(BYPASS_PREFIX))
         + nft.compare(BYPASS_PREFIX)
         + nft.accept(),
-        ipv4 + _match_set(nft.NETWORK_HEADER, 12, 4, _SETS) + forward,
-        ipv6 + _match_set(nft.NETWORK_HEADER, 8, 16, _SETS) + forward,
-        ipv4 + _match_set(nft.NETWORK_HEADER, 12, 4, _RANGE_SETS) + forward,
-        ipv6 + _match_set(nft.NETWORK_HEADER, 8, 16, _RANGE_SETS) + forward,
-        udp + _match_set(nft.TRANSPORT_HEADER, 0, 2, _SETS) + forward,
-        tcp + _match_set(nft.TRANSPORT_HEADER, 0, 2, _SETS) + forward,
+        ipv4 + _match_set(nft.NETWORK_HEADER, 12, "ipv4") + forward,
+        ipv6 + _match_set(nft.NETWORK_HEADER, 8, "ipv6") + forward,
+        ipv4 + _match_set(nft.NETWORK_HEADER, 12, "ranges4") + forward,
+        ipv6 + _match_set(nft.NETWORK_HEADER, 8, "ranges6") + forward,
+        udp + _match_set(nft.TRANSPORT_HEADER, 0, "ports") + forward,
+        tcp + _match_set(nft.TRANSPORT_HEADER, 0, "ports") + forward,
     ]
 
 
@@ -185,8 +154,8 @@ def _build_egress_rules(detour: Device) -> list[bytes]:
     return [
         nft.meta(_META_MARK) + nft.compare(_RETURNED) + _set_mark(bytes(4)) + nft.accept(),
         _match_neighbour_discovery() + nft.accept(),
-        _match_ethertype(0x0800) + _match_set(nft.NETWORK_HEADER, 16, 4, _RANGE_SETS) + _forward(detour),
-        _match_ethertype(0x86DD) + _match_set(nft.NETWORK_HEADER, 24, 16, _RANGE_SETS) + _forward(detour),
+        _match_ethertype(0x0800) + _match_set(nft.NETWORK_HEADER, 16, "ranges4") + _forward(detour),
+        _match_ethertype(0x86DD) + _match_set(nft.NETWORK_HEADER, 24, "ranges6") + _forward(detour),
     ]
 
 
@@ -195,17 +164,12 @@ def _match_ethertype(number: int) -> bytes:
     return nft.meta(_META_PROTOCOL) + nft.compare(number.to_bytes(2))
 
 
-def _match_protocol(number: int) -> bytes:
-    """Returns nftables expressions that match packets with this transport protocol number."""
-    return nft.meta(_META_L4PROTO) + nft.compare(bytes([number]))
-
-
 def _match_neighbour_discovery() -> bytes:
     """Returns nftables expressions that match link-local ICMPv6 types, such as neighbour discovery."""
     link_local = nft.load(nft.TRANSPORT_HEADER, 0, 1) + nft.compare(
         bytes([_FIRST_LINK_LOCAL_ICMPV6_TYPE]), nft.AT_LEAST
     )
-    return _match_protocol(socket.IPPROTO_ICMPV6) + link_local
+    return nft.match_protocol(socket.IPPROTO_ICMPV6) + link_local
 
 
 def _forward(device: Device) -> bytes:
@@ -222,11 +186,6 @@ def _set_mark(mark: bytes) -> bytes:
     )
 
 
-def _match_set(header: int, offset: int, length: int, sets: Mapping[int, tuple[str, int]]) -> bytes:
-    """Returns nftables expressions that look up a header field in the set for fields of that length."""
-    return nft.load(header, offset, length) + nft.look_up(sets[length][0])
-
-
-def _build_message(kind: int, table: str, *attributes: bytes, flags: int = CREATE) -> Message:
-    """Returns an nftables message of type `kind` that addresses a table of the netdev family."""
-    return nft.message(_NETDEV, kind, table, *attributes, flags=flags)
+def _match_set(header: int, offset: int, name: str) -> bytes:
+    """Returns nftables expressions that look up a header field in the set."""
+    return nft.load(header, offset, (_SETS | _RANGE_SETS)[name]) + nft.look_up(name)

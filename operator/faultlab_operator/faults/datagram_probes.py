@@ -114,19 +114,11 @@ async def _open_sockets(
 def _check_sockets(
     sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodLocation], paths: Collection[ProbePath]
 ) -> None:
-    """Raises AgentError if a target has no probe socket, or if it is to be probed over IPv6 and its socket
-    takes only IPv4.
-    """
+    """Raises AgentError if a target has no probe socket."""
     for name in sorted({path.edge.target for path in paths}):
         if name not in sockets or sockets[name].error:
             cause = sockets[name].error if name in sockets else "the agent did not mention it"
             raise AgentError(f"no probe socket in pod {name} on node {pods[name].node}: {cause}")
-    for edge, address in paths:
-        if get_family(address) == "IPv6" and not sockets[edge.target].ipv6:
-            raise AgentError(
-                f"the agent of node {pods[edge.target].node} is older than this operator and cuts IPv4 alone,"
-                f" but pod {edge.target} has the address {address}: wait until the new agent runs there"
-            )
 
 
 async def _close(

@@ -191,7 +191,6 @@ async def test_a_changed_injection_replaces_the_sources(node: Node) -> None:
 
 
 async def test_an_injection_that_loses_a_family_is_healed_in_that_family_at_once(node: Node) -> None:
-    """An operator of version 0.1.0 names IPv4 addresses alone, and may follow one that named both."""
     a, b, _ = node.pods
     both = drop_rule(b, a)
     await node.put(OWNER, injection("families", both))
@@ -202,8 +201,8 @@ async def test_an_injection_that_loses_a_family_is_healed_in_that_family_at_once
         b.datagram_socket() as receiver,
     ):
         for wanted, hears, hears6 in (
-            (wire.DropRule(b.ref, both.sources), False, True),
-            (wire.DropRule(b.ref, (), both.ipv6_sources), True, False),
+            (wire.DropRule(b.ref, (a.address,)), False, True),
+            (wire.DropRule(b.ref, (a.ipv6,)), True, False),
             (both, False, False),
         ):
             await node.put(OWNER, injection("families", wanted))
@@ -333,7 +332,7 @@ async def test_the_address_of_the_node_or_of_no_pod_is_never_among_the_sources(
     node: Node, address: str
 ) -> None:
     b = node.pods[1]
-    wanted = injection("kubelet", wire.DropRule(b.ref, (node.pods[0].address,), (address,)))
+    wanted = injection("kubelet", wire.DropRule(b.ref, (node.pods[0].address, address)))
     (state,) = await node.put(OWNER, wanted)
     assert not state.applied
     assert address in state.message

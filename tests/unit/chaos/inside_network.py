@@ -141,7 +141,7 @@ async def test_replies_from_the_address_of_a_service_are_affected(lab: NetworkLa
         await lab.inject(fault)
         assert "through Service web takes" in await lab.proven(fault)
         await lab.inject()
-        await lab.node.put("network", injection("cut", wire.DropRule(b.ref, (), (), (cluster_ip,))))
+        await lab.node.put("network", injection("cut", wire.DropRule(b.ref, (), (cluster_ip,))))
         handshake = traffic.Handshake(b.ref, cluster_ip, 80, 200)
         assert (
             await lab.post("node", "/v1/traffic/handshake", handshake, traffic.Opened)

@@ -259,7 +259,6 @@ class Node:
             wire.OpenedProbes, "POST", "/v1/probes/open", wire.OpenProbes(tuple(to.ref for _, to in pairs))
         )
         assert not any(result.error for result in opened.sockets), opened
-        assert all(result.ipv6 for result in opened.sockets)
         nonces = {}
         datagrams = []
         for (a, b), result in zip(pairs, opened.sockets, strict=True):
@@ -286,9 +285,7 @@ class Node:
 
 def drop_rule(pod: Pod, *sources: Pod) -> DropRule:
     """Returns a rule by which `pod` drops packets from `sources`, in both address families."""
-    return DropRule(
-        pod.ref, tuple(source.address for source in sources), tuple(source.ipv6 for source in sources)
-    )
+    return DropRule(pod.ref, (*(source.address for source in sources), *(source.ipv6 for source in sources)))
 
 
 def injection(name: str, *rules: DropRule, lease_ms: int = 5000) -> PartitionInjection:

@@ -43,14 +43,9 @@ from faultlab_chaos.contract.http import RELAY_HOP_LIMIT
 from faultlab_chaos.contract.traffic import LOAD_PROBE_PORTS
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.netlink import (
-    APPEND,
-    CREATE,
     NETFILTER,
     Message,
     Netlink,
-    attribute,
-    nested,
-    parse_attributes,
 )
 
 NAME_PREFIX: Final = "faultlab-http-"
@@ -58,13 +53,8 @@ _MAX_CLOSED_MS: Final = 1000
 """How long a stopped agent can keep callers away from a restarted server."""
 _LEASED = "leased"
 _CLOSED = "closed"
-_INET = 1
-_PREROUTING = 0
 _INPUT = 1
 _META_IIF = 4
-_META_NFPROTO = 15
-_META_L4PROTO = 16
-_PORT_TYPE: Final = 13
 _SECOND_REGISTER: Final = 2
 _REJECT_WITH_TCP_RESET: Final = 1
 _LOOPBACK_INDEX: Final = 1
@@ -82,13 +72,12 @@ class _Family(NamedTuple):
     hop_limit_offset: int
     source_offset: int
     address_length: int
-    address_type: int
     loads_set: str
     listeners_set: str
 
 
-_IPV4: Final = _Family(socket.AF_INET, "127.0.0.1", (socket.SOL_IP, 19), 8, 12, 4, 7, "loads4", "listeners4")
-_IPV6: Final = _Family(socket.AF_INET6, "::1", (socket.IPPROTO_IPV6, 75), 7, 8, 16, 8, "loads6", "listeners6")
+_IPV4: Final = _Family(socket.AF_INET, "127.0.0.1", (socket.SOL_IP, 19), 8, 12, 4, "loads4", "listeners4")
+_IPV6: Final = _Family(socket.AF_INET6, "::1", (socket.IPPROTO_IPV6, 75), 7, 8, 16, "loads6", "listeners6")
 
 
 class Diversion:
@@ -100,6 +89,7 @@ class Diversion:
 
     def __init__(self, port: int, *, with_loopback: bool) -> None:
         self.name = NAME_PREFIX + secrets.token_hex(3)
+        self._table = nft.Table(nft.INET, self.name)
         self.listeners: list[socket.socket] = []
         """The listening sockets that receive the diverted connections, which the relay takes over."""
         self._port = port
@@ -129,11 +119,8 @@ class Diversion:
         messages: list[Message] = []
         for name, set_keys in keys.items():
             timeout_ms = min(lease_ms, _MAX_CLOSED_MS) if name == _CLOSED else lease_ms
-            timeout = attribute(4, max(timeout_ms, 1).to_bytes(8))  # To the kernel, 0 means forever.
-            messages.append(self._build_message(nft.DELETE_ELEMENTS, attribute(2, name), flags=0))
-            if set_keys:
-                elements = nested(3, *(nested(1, nft.value(1, key), timeout) for key in set_keys))
-                messages.append(self._build_message(nft.NEW_ELEMENTS, attribute(2, name), elements))
+            elements = [nft.element(key, max(timeout_ms, 1)) for key in set_keys]
+            messages += self._table.replace_elements(name, elements)
         try:
             self._netlink.request(nft.transaction(messages))
         except OSError as error:
@@ -164,43 +151,25 @@ class Diversion:
 
     def _build_table(self, ports: Mapping[_Family, int], with_loopback: bool) -> Iterator[Message]:
         """Yields the netlink messages that create the table, its sets and its divert and refuse chains."""
-        yield self._build_message(nft.NEW_TABLE, nft.number(2, nft.TABLE_OWNER))
-        sets = [(_LEASED, _PORT_TYPE, 2), (_CLOSED, _PORT_TYPE, 2)]
+        yield self._table.add(nft.TABLE_OWNER)
+        sets = {_LEASED: 2, _CLOSED: 2}
         for family in (_IPV4, _IPV6):
-            sets.append((family.loads_set, family.address_type, family.address_length))
-            sets.append((family.listeners_set, family.address_type, family.address_length))
-        for identifier, (name, key_type, length) in enumerate(sets):
-            key = nft.number(4, key_type), nft.number(5, length), nft.number(10, identifier)
-            yield self._build_message(nft.NEW_SET, attribute(2, name), nft.number(3, nft.SET_TIMEOUT), *key)
+            sets |= dict.fromkeys((family.loads_set, family.listeners_set), family.address_length)
+        yield from self._table.add_sets(sets)
         divert: list[bytes] = []
         refuse: list[bytes] = []
         for family, port in ports.items():
             exceptions = _build_exceptions(family, with_loopback)
             divert += [*exceptions, *_build_diversions(family, port)]
             refuse += [*exceptions, _build_refusal(family)]
-        yield from self._build_chain("divert", _PREROUTING, divert)
-        yield from self._build_chain("refuse", _INPUT, refuse)
-
-    def _build_chain(self, name: str, hook: int, rules: list[bytes]) -> Iterator[Message]:
-        """Yields the netlink messages that create a filter chain on `hook` and append the rules."""
-        attached = nested(4, nft.number(1, hook), nft.number(2, 0))
-        yield self._build_message(nft.NEW_CHAIN, attribute(3, name), attached, attribute(7, "filter"))
-        for rule in rules:
-            yield self._build_message(
-                nft.NEW_RULE, attribute(2, name), nested(4, rule), flags=CREATE | APPEND
-            )
-
-    def _build_message(self, kind: int, *attributes: bytes, flags: int = CREATE) -> Message:
-        """Returns an nftables message of type `kind` that addresses this diversion's table."""
-        return nft.message(_INET, kind, self.name, *attributes, flags=flags)
+        yield from self._table.add_chain("divert", nft.PREROUTING, divert)
+        yield from self._table.add_chain("refuse", _INPUT, refuse)
 
 
 def list_table_names() -> list[str]:
     """Returns the names of the diversion tables in the calling thread's network namespace. Raises OSError."""
     with closing(Netlink(NETFILTER)) as netlink:
-        entries = netlink.dump(nft.SUBSYSTEM << 8 | nft.GET_TABLE, struct.pack("!BBH", _INET, 0, 0))
-    names = (dict(parse_attributes(entry[4:]))[1].rstrip(b"\0").decode(errors="replace") for entry in entries)
-    return [name for name in names if name.startswith(NAME_PREFIX)]
+        return [name for name, _ in nft.dump(netlink, nft.GET_TABLE) if name.startswith(NAME_PREFIX)]
 
 
 def _pack(family: _Family, addresses: Collection[IPv4Address | IPv6Address]) -> list[bytes]:
@@ -246,8 +215,7 @@ def _build_refusal(family: _Family) -> bytes:
 
 def _match_tcp(family: _Family) -> bytes:
     """Returns nftables expressions that match TCP packets of the address family."""
-    match = nft.meta(_META_NFPROTO) + nft.compare(bytes([family.number]))
-    return match + nft.meta(_META_L4PROTO) + nft.compare(bytes([socket.IPPROTO_TCP]))
+    return nft.match_family(family.number) + nft.match_protocol(socket.IPPROTO_TCP)
 
 
 def _match_syn(family: _Family, ports_set: str) -> bytes:

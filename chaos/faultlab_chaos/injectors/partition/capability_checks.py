@@ -34,7 +34,7 @@ def _try_setns() -> None:
 def _make_drop_attempt(create: _Factory, source: str) -> Callable[[], None]:
     """Returns a check that packets from `source` are dropped during a partition, and arrive after it."""
     ipv6 = ":" in source
-    rule = DropRule(POD, (), (source,)) if ipv6 else DropRule(POD, (source,))
+    rule = DropRule(POD, (source,))
 
     def attempt() -> None:
         """Cuts and heals a link in a throwaway network. Raises KernelRefused unless both take effect."""
@@ -75,6 +75,6 @@ def make_checks(create: _Factory) -> dict[str, CapabilityCheck]:
         "nftables-ipv6": CapabilityCheck(
             "NetworkPartition: the same for pods with IPv6 addresses",
             _make_drop_attempt(create, "2001:db8::1"),
-            "enable IPv6 and CONFIG_NF_TABLES_IPV6 on the node; pods with only IPv4 addresses need neither",
+            "enable IPv6 on the node; pods with only IPv4 addresses do not need it",
         ),
     }

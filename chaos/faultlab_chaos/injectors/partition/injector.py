@@ -18,13 +18,14 @@ can adopt the tables of its predecessor.
 
 import logging
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future, wait
 from dataclasses import dataclass, field
 from functools import partial
 from typing import ClassVar, Final, TypeVar
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
+from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.agent.namespaces import NetworkNamespace, read_host_inodes
 from faultlab_chaos.contract.wire import (
     DropRule,
@@ -37,19 +38,12 @@ from faultlab_chaos.contract.wire import (
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, NamespaceRefused
 from faultlab_chaos.injectors.addresses import explain_protection
 from faultlab_chaos.injectors.contract import CapabilityCheck, search_networks
-from faultlab_chaos.injectors.nftables import Family
 from faultlab_chaos.injectors.partition.capability_checks import make_checks
-from faultlab_chaos.injectors.partition.limits import (
-    MAX_TABLES_PER_POD,
-    check_partition,
-    list_sources,
-)
 from faultlab_chaos.injectors.partition.tables import (
     InstalledPartition,
     Label,
     Partitions,
     filter_by_owner,
-    make_pod_ref,
     make_table_name,
 )
 from faultlab_chaos.injectors.partition.workers import PodWorkers
@@ -57,6 +51,9 @@ from faultlab_chaos.injectors.partition.workers import PodWorkers
 T = TypeVar("T")
 
 _log = logging.getLogger(__name__)
+MAX_DROP_RULES: Final = 512
+MAX_SOURCES: Final = 1024
+MAX_TABLES_PER_POD: Final = 64
 _SWEEP_GRACE_S: Final = 1.0
 """How long `tidy` waits after the end of a lease before it deletes the table."""
 
@@ -117,7 +114,10 @@ class PartitionInjector:
 
     def check(self, injection: PartitionInjection) -> None:
         """Raises RequestRefused if the partition exceeds a limit, such as the number of pods or addresses."""
-        check_partition(injection)
+        check_count(f"drop rules of {injection.id}", len(injection.deaf), MAX_DROP_RULES)
+        for rule in injection.deaf:
+            check_pod(rule.pod)
+            check_count(f"sources of {injection.id}", len(rule.addresses), MAX_SOURCES)
 
     def apply(self, owner: str, injections: Sequence[PartitionInjection]) -> list[InjectionState]:
         """Installs or renews `injections`, and heals all other partitions of `owner`.
@@ -330,7 +330,7 @@ class _ApplyOperation:
         for rule in injection.deaf:
             if rule.pod in self._open_errors:
                 self._states.append(self._make_failed_state(injection, rule.pod, self._open_errors[rule.pod]))
-            elif not list_sources(rule):
+            elif not rule.addresses:
                 self._states.append(
                     InjectionState(
                         injection.id, self._owner, rule.pod, applied=True, message="nothing to cut"
@@ -344,7 +344,7 @@ class _ApplyOperation:
         planned_tables = self._plan.setdefault(self._inode_by_pod[rule.pod], {})
         name = make_table_name(self._owner, injection.id)
         planned = planned_tables.setdefault(name, _PlannedTable(injection, rule.pod))
-        planned.sources.update(list_sources(rule))
+        planned.sources.update(rule.addresses)
 
     def _open_stale_namespaces(self) -> None:
         """Opens the namespaces that contain tables of the owner, although no drop rule names their pod.
@@ -391,11 +391,11 @@ class _ApplyOperation:
         lease_ends_s = self._tracked[inode].lease_ends_s
 
         # Delete first, so that unplanned tables do not count against the pod's limit.
-        installed = partitions.read_families()
+        installed = partitions.tables()
         unplanned = filter_by_owner(self._owner, installed) - set(planned_tables)
         if unplanned:
             partitions.heal(unplanned)
-            installed = {name: families for name, families in installed.items() if name not in unplanned}
+            installed -= unplanned
         for name in filter_by_owner(self._owner, lease_ends_s) - set(planned_tables):
             del lease_ends_s[name]
 
@@ -407,7 +407,7 @@ class _ApplyOperation:
             except ChaosError as error:
                 states.append(self._make_failed_state(injection, planned.pod, error))
                 continue
-            installed.setdefault(name, frozenset())  # A new table counts against the limit from now on.
+            installed.add(name)  # A new table counts against the limit from now on.
             lease_ends_s[name] = time.monotonic() + injection.lease_ms / 1000
             states.append(
                 InjectionState(
@@ -425,20 +425,21 @@ class _ApplyOperation:
         partitions: Partitions,
         name: str,
         planned: _PlannedTable,
-        installed: Mapping[str, frozenset[Family]],
+        installed: set[str],
     ) -> None:
         """Installs one table, or renews its lease if it exists.
 
-        `installed` maps the name of each partition table in the namespace to its address families. Raises
-        ChaosError if the pod has too many tables, and KernelRefused if the kernel rejects the table.
+        `installed` names the partition tables in the namespace. Raises ChaosError
+        if the pod has too many tables, and KernelRefused if the kernel rejects the table.
         """
         if name not in installed and len(installed) >= MAX_TABLES_PER_POD:
             raise ChaosError(
                 f"{len(installed)} injections are active in this pod: at most {MAX_TABLES_PER_POD} at once"
             )
         label = Label(self._owner, planned.injection.id, planned.pod.namespace, planned.pod.name)
-        families = installed.get(name, frozenset())
-        partitions.cut(name, label, sorted(planned.sources), planned.injection.lease_ms, existing=families)
+        partitions.cut(
+            name, label, sorted(planned.sources), planned.injection.lease_ms, exists=name in installed
+        )
 
     def _make_failed_state(
         self, injection: PartitionInjection, pod: PodRef, error: ChaosError
@@ -452,7 +453,7 @@ def _check_sources(injection: PartitionInjection) -> None:
     sources: set[str] = set()
     service_addresses: set[str] = set()
     for rule in injection.deaf:
-        sources.update(list_sources(rule))
+        sources.update(rule.addresses)
         service_addresses.update(rule.services)
     for source in sorted(sources):
         if reason := explain_protection(source, is_service=source in service_addresses):
@@ -484,11 +485,8 @@ def _make_active_state(cut: InstalledPartition, container: Container) -> Injecti
 
     If the table has no label, its name serves as the id.
     """
-    label = cut.label
+    label = cut.label or Label(owner="", injection=cut.table, namespace="", pod="")
+    pod = PodRef(label.namespace, label.pod, container.container_id)
     return InjectionState(
-        id=label.injection if label else cut.table,
-        owner=label.owner if label else "",
-        pod=make_pod_ref(label, container.container_id),
-        applied=True,
-        lease_remaining_ms=cut.remaining_ms,
+        label.injection, label.owner, pod, applied=True, lease_remaining_ms=cut.remaining_ms
     )

@@ -3,37 +3,57 @@
 Each injection of each owner has a table of its own there, so injections add up and removing one leaves the
 others alone. The table's name contains a hash of both, so that a restarted agent knows who owns which table:
 
-    table ip faultlab-OWNERHASH-INJECTIONHASH {
-        set sources { type ipv4_addr; flags timeout; comment "WHO AND WHAT" }
-        chain arrivals { type filter hook prerouting priority -350; ip saddr @sources drop }
+    table inet faultlab-cut-OWNERHASH-INJECTIONHASH {
+        set ipv4, ipv6 { flags timeout; comment "WHO AND WHAT" }
+        chain arrivals {
+            type filter hook prerouting priority -350
+            icmpv6 type 135-136 accept
+            ip saddr @ipv4 drop
+            ip6 saddr @ipv6 drop
+        }
     }
 
-IPv6 sources have a table of the same name in the family ip6. Both tables are created, renewed and removed in
-one transaction. One table of the family inet could contain both. But agents of version 0.1.0, which may run
-during a rolling upgrade or after a rollback, find and undo only tables in the family ip.
-
 The lease is the elements' timeout: when it expires traffic resumes, even without an agent, and the empty
-table that stays drops nothing. Kernels before 6.12 do not change the timeout of an element that exists, so a
-renewal empties the set and fills it again in one transaction.
+table that stays drops nothing. A renewal empties the sets and fills them again in one transaction.
 """
 
 import errno
 import hashlib
-from collections.abc import Collection, Iterable, Sequence
+import socket
+from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab_chaos.contract.wire import PodRef
+from faultlab_chaos import nft_encoding as nft
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors import nftables
-from faultlab_chaos.injectors.nftables import IPV4, IPV6, Family, Table
 from faultlab_chaos.netlink import Message
 
-TABLE_PREFIX: Final = "faultlab-"
-_SET: Final = "sources"
-_CHAIN: Final = "arrivals"
-_UNLABELLED_POD: Final = PodRef(namespace="", name="", container_id="")
+TABLE_PREFIX: Final = "faultlab-cut-"
+_SETS: Final = {"ipv4": 4, "ipv6": 16}
+"""The length of each set's keys, in bytes."""
+_BEFORE_CONNTRACK: Final = -350
+"""The chain's priority.
+
+Conntrack hooks at -200 and the raw table at -300, so packets of established connections pass here too.
+"""
+_NEIGHBOUR_SOLICITATION: Final = 135
+_NEIGHBOUR_ADVERTISEMENT: Final = 136
+_RULES: Final = (
+    # Neighbour discovery is IPv6's ARP, which no rule sees. Without it, a pod that drops a neighbour's
+    # packets could not send to that neighbour, so a one-way cut would go both ways.
+    nft.match_protocol(socket.IPPROTO_ICMPV6)
+    + nft.load(nft.TRANSPORT_HEADER, 0, 1)
+    + nft.compare(bytes([_NEIGHBOUR_SOLICITATION]), nft.AT_LEAST)
+    + nft.compare(bytes([_NEIGHBOUR_ADVERTISEMENT]), nft.AT_MOST)
+    + nft.accept(),
+    nft.match_family(socket.AF_INET) + nft.load(nft.NETWORK_HEADER, 12, 4) + nft.look_up("ipv4") + nft.drop(),
+    nft.match_family(socket.AF_INET6)
+    + nft.load(nft.NETWORK_HEADER, 8, 16)
+    + nft.look_up("ipv6")
+    + nft.drop(),
+)
 
 
 class Label(msgspec.Struct, frozen=True, array_like=True):
@@ -52,9 +72,7 @@ class InstalledPartition(NamedTuple):
     """One injection as installed in the kernel."""
 
     table: str
-    """The name of the injection's tables, of which there is one for each address family."""
     label: Label | None
-    sources: tuple[str, ...]
     remaining_ms: int
     """The time until the first of its addresses is unblocked, or 0 if all are unblocked."""
 
@@ -78,100 +96,55 @@ class Partitions:
 
     def tables(self) -> set[str]:
         """Returns the names of all partition tables in the namespace, whichever agent made them."""
-        return set(self.read_families())
-
-    def read_families(self) -> dict[str, frozenset[Family]]:
-        """Returns the address families in which each partition table exists, by table name."""
-        found: dict[str, frozenset[Family]] = {}
-        for family, name in self._kernel.tables():
-            if name.startswith(TABLE_PREFIX):
-                found[name] = found.get(name, frozenset()) | {family}
-        return found
+        return {name for name in self._kernel.tables() if name.startswith(TABLE_PREFIX)}
 
     def read(self) -> list[InstalledPartition]:
-        """Returns the installed partitions, including expired ones.
-
-        The IPv4 and IPv6 tables of one name count as one partition, whose remaining time is that of the first
-        address to expire.
-        """
-        cuts: dict[str, InstalledPartition] = {}
-        for table, comment in sorted(self._kernel.read_set_comments(_SET).items()):
-            if not table.name.startswith(TABLE_PREFIX):
-                continue
-            remaining_ms = self._kernel.read_elements(table, _SET)
-            cut = InstalledPartition(
-                table.name, _parse_label(comment), tuple(remaining_ms), min(remaining_ms.values(), default=0)
-            )
-            other = cuts.get(table.name)
-            if other is not None:
-                first_ms = min(cut.remaining_ms, other.remaining_ms)
-                cut = cut._replace(sources=(*other.sources, *cut.sources), remaining_ms=first_ms)
-            cuts[table.name] = cut
-        return list(cuts.values())
+        """Returns the installed partitions, including expired ones."""
+        cuts: list[InstalledPartition] = []
+        for table, comment in sorted(self._kernel.read_set_comments().items()):
+            if table.startswith(TABLE_PREFIX):
+                timeouts_ms = [ms for name in _SETS for ms in self._kernel.read_timeouts(table, name)]
+                cuts.append(InstalledPartition(table, _parse_label(comment), min(timeouts_ms, default=0)))
+        return cuts
 
     def cut(
-        self,
-        name: str,
-        label: Label,
-        sources: Sequence[str],
-        lease_ms: int,
-        *,
-        existing: Collection[Family] = (),
+        self, name: str, label: Label, sources: Iterable[str], lease_ms: int, *, exists: bool = False
     ) -> None:
-        """Atomically installs or renews the tables that drop packets from exactly `sources` for `lease_ms`.
+        """Atomically installs or renews the table that drops packets from exactly `sources` for `lease_ms`.
 
-        `existing` lists the families in which a table of this name already exists. Raises KernelRefused, in
-        which case nothing has changed.
+        Raises KernelRefused, in which case nothing has changed.
         """
-        by_family = {
-            IPV4: [source for source in sources if ":" not in source],
-            IPV6: [source for source in sources if ":" in source],
-        }
-        wanted = {Table(family, name): addresses for family, addresses in by_family.items() if addresses}
+        table = nft.Table(nft.INET, name)
+        keys = [
+            socket.inet_pton(socket.AF_INET6 if ":" in source else socket.AF_INET, source)
+            for source in sources
+        ]
         fill: list[Message] = []
-        for table, addresses in wanted.items():
-            fill += [
-                nftables.flush_set(table, _SET),
-                nftables.add_addresses(table, _SET, addresses, lease_ms),
-            ]
-        before = {Table(family, name) for family in existing}
-        if before == wanted.keys():
+        for set_name, length in _SETS.items():
+            elements = [nft.element(key, lease_ms) for key in keys if len(key) == length]
+            fill += table.replace_elements(set_name, elements)
+        if exists:
             try:
                 self._kernel.commit(fill)
                 return
             except KernelRefused as refused:
                 if refused.code != errno.ENOENT:
                     raise  # ENOENT: somebody has deleted the table, so create it again.
-        recreate: list[Message] = []
-        for table in sorted(before | wanted.keys()):
-            # Adding the table first lets the deletion succeed whether or not the table exists.
-            recreate += [nftables.add_table(table), nftables.delete_table(table)]
-        for table in wanted:
-            recreate += [
-                nftables.add_table(table),
-                nftables.add_address_set(table, _SET, msgspec.json.encode(label)),
-                nftables.add_arrival_chain(table, _CHAIN),
+        self._kernel.commit(
+            [
+                table.add(),  # This lets the deletion succeed whether or not the table exists.
+                table.delete(),
+                table.add(),
+                *table.add_sets(_SETS, nftables.encode_comment(msgspec.json.encode(label))),
+                *table.add_chain("arrivals", nft.PREROUTING, _RULES, priority=_BEFORE_CONNTRACK),
+                *fill,
             ]
-            if table.family == IPV6:
-                recreate.append(nftables.add_neighbour_rule(table, _CHAIN))
-            recreate.append(nftables.add_drop_rule(table, _CHAIN, _SET))
-        self._kernel.commit([*recreate, *fill])
+        )
 
     def heal(self, tables: Iterable[str]) -> None:
         """Deletes the tables with these names. Ignores names that do not exist."""
-        names = set(tables)
-        present = sorted(table for table in self._kernel.tables() if table.name in names)
-        if present:
-            self._kernel.commit([nftables.delete_table(table) for table in present])
-
-
-def make_pod_ref(label: Label | None, container_id: str) -> PodRef:
-    """Returns a reference to the pod that is named in the metadata (`label`) of a partition's nftables table.
-    Without a label, only the container id is set.
-    """
-    if label is None:
-        return msgspec.structs.replace(_UNLABELLED_POD, container_id=container_id)
-    return PodRef(namespace=label.namespace, name=label.pod, container_id=container_id)
+        if present := sorted(self.tables().intersection(tables)):
+            self._kernel.commit([nft.Table(nft.INET, name).delete() for name in present])
 
 
 def _parse_label(comment: bytes) -> Label | None:

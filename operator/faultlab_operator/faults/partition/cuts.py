@@ -8,7 +8,7 @@ from faultlab_operator.common.edges import collect_endpoints
 from faultlab_operator.faults.cluster_ips import find_covered_services
 from faultlab_operator.faults.contract import LEASE_MS
 from faultlab_operator.faults.partition.resource import NetworkPartition
-from faultlab_operator.faults.pods import PodLocation, get_family
+from faultlab_operator.faults.pods import PodLocation
 
 
 def get_affected_pods(partition: NetworkPartition) -> frozenset[str]:
@@ -33,23 +33,17 @@ def injections(partition: NetworkPartition, pods: Mapping[str, PodLocation]) -> 
         if successor in unheard:
             unheard[predecessor] = unheard[successor]
     # The pods of one side share their sources.
-    addresses = {sources: _split_addresses(sources, pods) for sources in set(unheard.values())}
+    addresses = {sources: _list_addresses(sources, pods) for sources in set(unheard.values())}
     by_node: dict[str, list[DropRule]] = {}
     for name in sorted(unheard.keys() & pods.keys()):
         pod = pods[name]
-        ipv4, ipv6 = addresses[unheard[name]]
         services = find_covered_services(status, unheard[name])
         cluster_ips = tuple(chain.from_iterable(service.addresses for service in services))
-        if ipv4 or ipv6:
-            by_node.setdefault(pod.node, []).append(DropRule(pod.ref, ipv4, ipv6, cluster_ips))
+        if addresses[unheard[name]]:
+            by_node.setdefault(pod.node, []).append(DropRule(pod.ref, addresses[unheard[name]], cluster_ips))
     return {node: PartitionInjection(partition.id, LEASE_MS, tuple(rules)) for node, rules in by_node.items()}
 
 
-def _split_addresses(
-    names: frozenset[str], pods: Mapping[str, PodLocation]
-) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Returns the sorted IPv4 addresses and the sorted IPv6 addresses of the named pods that are running."""
-    addresses = sorted(set(chain.from_iterable(pods[name].addresses for name in names if name in pods)))
-    ipv4 = tuple(address for address in addresses if get_family(address) == "IPv4")
-    ipv6 = tuple(address for address in addresses if get_family(address) == "IPv6")
-    return ipv4, ipv6
+def _list_addresses(names: frozenset[str], pods: Mapping[str, PodLocation]) -> tuple[str, ...]:
+    """Returns the sorted addresses of the named pods that are running."""
+    return tuple(sorted(set(chain.from_iterable(pods[name].addresses for name in names if name in pods))))

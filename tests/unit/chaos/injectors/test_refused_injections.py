@@ -6,10 +6,10 @@ from unittest.mock import MagicMock, Mock
 
 import pytest
 
+from faultlab_chaos import nft_encoding as nft
 from faultlab_chaos.contract.effects import Loss
 from faultlab_chaos.contract.wire import DropRule, NetworkInjection, PartitionInjection, PodRef, ShapedPod
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.injectors import nftables
 from faultlab_chaos.injectors.network import injector as network
 from faultlab_chaos.injectors.partition import injector as partition
 from faultlab_chaos.injectors.partition.tables import Label, Partitions
@@ -61,12 +61,12 @@ def test_a_partition_beyond_the_pods_limit_is_not_installed(
 def test_a_refused_renewal_recreates_the_table_only_if_it_was_deleted(kernel: Mock) -> None:
     def renew(code: int) -> None:
         kernel.commit.side_effect = [KernelRefused("refused", code), None]
-        Partitions(kernel).cut("table", Label("", "", "", ""), PEERS, 1000, existing=[nftables.IPV4])
+        Partitions(kernel).cut("table", Label("", "", "", ""), PEERS, 1000, exists=True)
 
     with pytest.raises(KernelRefused):
         renew(errno.EPERM)
     renew(errno.ENOENT)
-    assert nftables.add_table(nftables.Table(nftables.IPV4, "table")) in kernel.commit.call_args.args[0]
+    assert nft.Table(nft.INET, "table").add() in kernel.commit.call_args.args[0]
 
 
 def test_a_fault_that_the_shaper_did_not_confirm_is_still_healed(

@@ -64,8 +64,6 @@ class FakeAgents:
     """Pod name -> IP."""
     ipv6: dict[str, str] = field(default_factory=dict)
     """Pod name -> its IPv6 address, if it has one beside."""
-    old: set[str] = field(default_factory=set)
-    """Nodes whose agent is of version 0.1.0, which knew IPv4 alone."""
     unable: set[str] = field(default_factory=set)
     """Nodes that cannot drop packets."""
     down: set[str] = field(default_factory=set)
@@ -121,9 +119,7 @@ class FakeAgents:
             self.mail[pod.name] = []
         return OpenedProbes(
             tuple(
-                ProbeSocket(pod, 9, pod.name, ipv6=node not in self.old)
-                if pod in here
-                else ProbeSocket(pod, 0, "", "no such container")
+                ProbeSocket(pod, 9, pod.name) if pod in here else ProbeSocket(pod, 0, "", "no such container")
                 for pod in pods
             )
         )
@@ -153,8 +149,7 @@ class FakeAgents:
         for faults in self.held.values():
             for until, injection in faults.values():
                 if until > now and any(
-                    rule.pod.name == target and address in (*rule.sources, *rule.ipv6_sources)
-                    for rule in injection.deaf
+                    rule.pod.name == target and address in rule.sources for rule in injection.deaf
                 ):
                     return True
         return False

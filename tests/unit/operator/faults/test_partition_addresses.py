@@ -140,26 +140,7 @@ async def test_pods_are_cut_and_probed_in_every_family_that_they_have(lab: Lab, 
         outside = next(name for name in MEMBERS if name not in lab.status(key)["cutOff"])
         assert lab.agents.is_cut(inside, outside)
         assert lab.agents.is_cut(inside, outside, ipv6=True)
-        sent = [
-            rule
-            for faults in lab.agents.held.values()
-            for _, injection in faults.values()
-            for rule in injection.deaf
-        ]
-        assert not [source for rule in sent for source in rule.sources if ":" in source], (
-            "old agents refuse it"
-        )
         await until(lambda: lab.status(key).get("healVerifiedAt"))
-
-
-async def test_a_cut_of_one_family_of_two_is_not_called_observed(lab: Lab) -> None:
-    """Agents of version 0.1.0 pass over the other family, and say that they applied the cut."""
-    _readdress(lab, "10.0.0.", "fd00::")
-    lab.agents.old = {"node-0", "node-1"}
-    key = await lab.partition(topology=MINORITY)
-    async with driven(lab, key):
-        await until(lambda: lab.conditions(key).get("EffectObserved") == "Unknown")
-    assert_mentions(lab.message(key, "EffectObserved"), "older", "IPv4 alone")
 
 
 async def test_pods_without_a_common_family_are_refused(lab: Lab) -> None:
