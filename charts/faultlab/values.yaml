@@ -168,5 +168,5 @@ alerts:
   # -- Labels by which your Prometheus finds rules, often its Helm release.
   labels: {}
 
-# -- Do not set this. It tells these defaults from those of an older chart, which `helm upgrade --reuse-values` keeps.
+# -- Do not set this. The chart refuses values without it, such as the unsafe defaults that `helm upgrade --reuse-values` can keep from an old chart.
 valuesVersion: 2

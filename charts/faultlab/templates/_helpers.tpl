@@ -28,14 +28,13 @@ there, so whoever owns that name could run a privileged agent on every node that
 {{ regexFind (printf "^(%s)?faultlab/faultlab$" $hub) .Values.image.repository }}
 {{- end -}}
 
-{{/* When nodes pull the lab's image. `helm upgrade --reuse-values` keeps the defaults of the installed chart. Those
-of 0.1.0 have no valuesVersion, and their IfNotPresent was nobody's choice. */}}
+{{/* When nodes pull the lab's image. `helm upgrade --reuse-values` keeps the defaults of the installed chart, and
+those without a valuesVersion would let nodes pull the unpublished repository. */}}
 {{- define "faultlab.pullPolicy" -}}
-{{- $chosen := .Values.image.pullPolicy -}}
-{{- if and (not .Values.valuesVersion) (eq $chosen "IfNotPresent") -}}
-{{- $chosen = "" -}}
+{{- if not .Values.valuesVersion -}}
+{{- fail "these values are the defaults of an older chart, which let nodes pull an image that the project does not publish: upgrade with --reset-then-reuse-values instead of --reuse-values" -}}
 {{- end -}}
-{{ $chosen | default (include "faultlab.unpublished" . | empty | ternary "IfNotPresent" "Never") }}
+{{ .Values.image.pullPolicy | default (include "faultlab.unpublished" . | empty | ternary "IfNotPresent" "Never") }}
 {{- end -}}
 
 {{/* Labels of an object; called with (list $ "faultlab-operator"). */}}

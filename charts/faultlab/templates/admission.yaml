@@ -1,5 +1,4 @@
-{{- /* Values reused from an older release have no admissionPolicy: only an explicit false turns it off. */}}
-{{- if and (ne (toString (.Values.admissionPolicy).enabled) "false") (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
+{{- if and .Values.admissionPolicy.enabled (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
 {{- $faults := dict }}
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
 {{- if contains " labelSelectors:\n" ($.Files.Get $path) }}

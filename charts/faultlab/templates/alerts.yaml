@@ -1,4 +1,4 @@
-{{- if (.Values.alerts).enabled }}
+{{- if .Values.alerts.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

@@ -4,7 +4,7 @@ import pytest
 
 from faultlab_operator.core.images import PullPolicies
 
-from tests.unit.charts.chart_lab import Object, one, render
+from tests.unit.charts.chart_lab import Object, one, refusal, render
 
 pytestmark = pytest.mark.slow
 
@@ -52,16 +52,9 @@ def test_an_explicit_policy_is_honoured(image: Object) -> None:
     assert policy({"image": image}) == image["pullPolicy"]
 
 
-@pytest.mark.parametrize(
-    ("image", "wanted"),
-    [
-        ({"pullPolicy": "IfNotPresent"}, "Never"),
-        ({"pullPolicy": "IfNotPresent", "repository": OWN}, "IfNotPresent"),
-        ({"pullPolicy": "Always"}, "Always"),
-    ],
-)
-def test_the_reused_default_of_an_older_chart_is_not_explicit(image: Object, wanted: str) -> None:
-    assert policy({"image": image, "valuesVersion": None}) == wanted
+def test_the_reused_defaults_of_an_older_chart_are_refused() -> None:
+    values = dict.fromkeys(("valuesVersion", "admissionPolicy", "alerts"))
+    assert "--reset-then-reuse-values" in refusal(values | {"image": {"pullPolicy": "IfNotPresent"}})
 
 
 @pytest.mark.parametrize("image_id", ["sha256:1234", None])

@@ -166,7 +166,9 @@ def test_admission_policy_is_left_out_only_on_request_or_where_kubernetes_has_no
         objects = render({"crds": {"enabled": False}, **values}, *arguments)
         return "ValidatingAdmissionPolicy" in {manifest["kind"] for manifest in objects}
 
-    assert has_policy({"admissionPolicy": None}, "--kube-version", "1.30.2-eks-1")
+    assert has_policy({}, "--kube-version", "1.30.2-eks-1")
+    assert "admissionPolicy" in refusal({"admissionPolicy": None})
+    assert "admissionPolicy" in refusal({"admissionPolicy": {"enabled": None}})
     assert not has_policy({"admissionPolicy": {"enabled": False}})
     assert not has_policy({}, "--kube-version", "1.29.9")
 
