@@ -12,7 +12,7 @@ from pathlib import Path
 
 import lessons
 import yaml
-from staging import MERMAID, PLAYER, Staging, write_redirects
+from staging import MERMAID, PLAYER, Staging
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -46,7 +46,6 @@ def build() -> list[str]:
         return ["the generator failed: its reasons are above"]
     built = WORK / "site"
     lessons.write(built / PLAYER.parent)
-    write_redirects(built)
     problems: list[str] = []
     for page in sorted(built.rglob("*.html")):
         addresses = LOADED_FROM_ELSEWHERE.findall(page.read_text(encoding="utf-8"))

@@ -25,12 +25,10 @@ from faultlab_operator.manual.markup import (
     format_fence,
     parse_page,
     read_navigation,
-    render_redirect,
 )
 from faultlab_operator.manual.pages import (
     EXPLICIT_ANCHOR,
     INDEX,
-    MOVED_PAGES,
     is_for_contributors,
     to_html_path,
 )
@@ -199,14 +197,6 @@ class Staging:
 
     def _report_problem(self, source: Path, problem: str) -> None:
         self.problems.append(f"{self._name(source)} {problem}")
-
-
-def write_redirects(site: Path) -> None:
-    """Leads the earlier address of each moved page in the built site to its new one."""
-    for earlier in MOVED_PAGES:
-        file = site / f"{earlier}.html"
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(render_redirect(earlier), encoding="utf-8")
 
 
 def _top_level(tokens: list[Token]) -> list[list[Token]]:

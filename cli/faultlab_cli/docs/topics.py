@@ -9,14 +9,7 @@ from typing import Final
 
 from faultlab_cli.bundled.concepts import PAGE as CONCEPTS
 from faultlab_cli.bundled.concepts import normalize_term, split_words
-from faultlab_operator.manual.pages import (
-    EXPLICIT_ANCHOR,
-    INDEX,
-    MOVED_PAGES,
-    Mark,
-    Page,
-    is_for_contributors,
-)
+from faultlab_operator.manual.pages import EXPLICIT_ANCHOR, INDEX, Mark, Page, is_for_contributors
 
 MAX_TOPIC_LENGTH: Final = 200
 """The length limit of a topic, in characters."""
@@ -93,14 +86,12 @@ def find(topic: str, pages: Sequence[Page]) -> list[Anchor]:
         return []
     topic = SYNONYMS.get(_normalize(topic), topic)
     for_contributors = [page for page in pages if is_for_contributors(page.path)]
-    moved = _find_moved_page(topic, pages)
     pages = _sort_in_reading_order([page for page in pages if not is_for_contributors(page.path)])
     guides = [page for page in pages if _is_guide(page)]
     others = [page for page in pages if not _is_guide(page)]
     is_one_word = " " not in topic
     ranked = [
         *_find_pages_by_name(topic, [*others, *guides] if is_one_word else guides),
-        *moved,
         *(_find_sections_by_identifier(topic, [*others, *guides]) if is_one_word else ()),
         *_find_sections_by_title(topic, guides),
         *_find_definitions(topic, guides),
@@ -156,19 +147,6 @@ def _list_other_names(page: Page) -> list[str]:
     """Returns the page's file name, and its title up to a colon, such as `raft` and `RaftCluster`."""
     title = next((mark.title for mark in page.get_marks() if mark.level), "")
     return [page.name.rpartition("/")[2], title.partition(":")[0]]
-
-
-def _find_moved_page(topic: str, pages: Sequence[Page]) -> list[Anchor]:
-    """Returns what replaces a page of an earlier release, named with or without its folder."""
-    name, _, section = topic.partition("#")
-    for earlier, address in MOVED_PAGES.items():
-        if _normalize(name) in (_normalize(earlier), _normalize(earlier.rpartition("/")[2])):
-            new_name, _, new_section = address.partition("#")
-            for page in pages:
-                if page.name == new_name:
-                    marks = {mark.anchor: mark for mark in page.get_marks()}
-                    return [Anchor(page, marks.get(section) or marks.get(new_section))]
-    return []
 
 
 def _find_pages_by_name(topic: str, pages: Sequence[Page]) -> list[Anchor]:

@@ -1,4 +1,4 @@
-"""What the built site and the pages rendered on request have in common: parsing, navigation and redirects.
+"""What the built site and the pages rendered on request have in common: parsing and navigation.
 
 The site's build uses this module without the lab's other dependencies.
 """
@@ -14,7 +14,7 @@ import yaml
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
-from faultlab_operator.manual.pages import INDEX, MOVED_PAGES, AnchorGenerator
+from faultlab_operator.manual.pages import INDEX, AnchorGenerator
 
 NAVIGATION: Final = "navigation.yaml"
 PARSER: Final = MarkdownIt("commonmark").enable(["table", "strikethrough"])
@@ -62,20 +62,6 @@ def read_navigation(manual: Path, locate: Callable[[Path], object]) -> tuple[lis
         return expanded
 
     return expand(yaml.safe_load((manual / NAVIGATION).read_text(encoding="utf-8"))), unmatched
-
-
-def render_redirect(earlier: str) -> str:
-    """Returns the HTML that leads from one of `MOVED_PAGES` to its new address."""
-    name, _, section = MOVED_PAGES[earlier].partition("#")
-    page = f"{'../' * earlier.count('/')}{name}.html"
-    fragment = f"#{section}" if section else ""
-    # Only a script can pass on the fragment of the earlier address.
-    return (
-        "<!doctype html><title>Moved</title>"
-        f'<script>location.replace("{page}" + (location.hash || "{fragment}"))</script>'
-        f'<meta http-equiv="refresh" content="1; url={page}{fragment}">'
-        f'<a href="{page}{fragment}">This page has moved.</a>\n'
-    )
 
 
 def format_fence(code: str, language: str) -> str:

@@ -53,8 +53,6 @@ def build_response(address: str) -> web.StreamResponse:
             if file.suffix in _PICTURES:
                 return web.FileResponse(file)
             return _respond(_render_page(source, _read_as_markdown(source, file), root))
-    if name in pages.MOVED_PAGES:
-        return _respond(markup.render_redirect(name))
     text = "# Page not found\n\nThe manual has no such page. Start at [its home page](README.md)."
     return _respond(_render_page("docs/404.md", text, root), status=404)
 

@@ -90,21 +90,6 @@ def test_a_topic_is_a_page_a_heading_an_anchor_or_a_word(topic: str, place: str)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("topic", "place"),
-    [
-        ("orders", "systems/shop"),
-        ("systems/orders#moments", "systems/shop#moments"),
-        ("docs/systems/multi-leader.md", "systems/multileader"),
-        ("docs/reference/doubts.md#machinebusy", "inconclusive#machinebusy"),
-        ("docs/add-a-system.md", "contributing/add-a-system"),
-    ],
-)
-def test_a_renamed_page_is_found_by_its_earlier_name(topic: str, place: str) -> None:
-    assert topics.find(topic, pages.read_pages(ROOT / "docs"))[0].name == place
-
-
-@pytest.mark.slow
 def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_reference() -> None:
     expected = {
         "install": "install",

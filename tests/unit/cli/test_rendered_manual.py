@@ -67,7 +67,6 @@ async def read(client: Client, address: str) -> str:
 
 async def test_every_link_picture_and_anchor_leads_somewhere(client: Client) -> None:
     links = {f"{PREFIX}/{pages.to_html_path(page.path)}" for page in pages.read_pages(ROOT / "docs")}
-    links |= {f"{PREFIX}/{name}.html" for name in pages.MOVED_PAGES}
     links |= {f"{PREFIX}/reference/scenarios.html#{name}" for name in SCENARIOS.list_names()}
     anchors: dict[str, set[str]] = {}
     broken = set()

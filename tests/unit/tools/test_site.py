@@ -1,13 +1,10 @@
 """What the site's generator is given. `make docs` runs the generator itself, which needs a registry."""
 
-import re
 from pathlib import Path
 from typing import Any
 
 import pytest
-from staging import NOT_SEARCHED, Staging, write_redirects
-
-from faultlab_operator.manual.pages import MOVED_PAGES, read_pages
+from staging import NOT_SEARCHED, Staging
 
 from tests.support import ROOT
 from tests.support.sentences import Fact, Mentioning
@@ -59,17 +56,6 @@ def test_contributors_pages_are_built_but_neither_navigated_nor_searched(tmp_pat
     assert (staging.problems, navigation) == ([], ["a.md"])
     pages = staging.out.rglob("*.md")
     assert {page.name for page in pages if page.read_text().startswith(NOT_SEARCHED)} == {"b.md", "1.md"}
-
-
-def test_each_moved_page_redirects_to_a_place_that_exists(tmp_path: Path) -> None:
-    write_redirects(tmp_path)
-    anchors = {page.name: {mark.anchor for mark in page.get_marks()} for page in read_pages(ROOT / "docs")}
-    for earlier in MOVED_PAGES:
-        assert earlier not in anchors, "the redirect would overwrite a page"
-        file = tmp_path / f"{earlier}.html"
-        ((path, section),) = re.findall(r'href="(.+?)\.html#?(.*?)"', file.read_text())
-        name = (file.parent / path).resolve().relative_to(tmp_path.resolve()).as_posix()
-        assert section in {"", *anchors[name]}, earlier
 
 
 def test_a_pattern_adds_what_is_not_listed_and_a_folder_gets_an_index(tmp_path: Path) -> None:
