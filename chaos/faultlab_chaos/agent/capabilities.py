@@ -2,7 +2,6 @@
 
 import os
 import platform
-from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
@@ -13,7 +12,7 @@ from faultlab_chaos.agent.namespaces import enter_new_network
 from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_chaos.errors import ChaosError
 from faultlab_chaos.injectors import INJECTORS
-from faultlab_chaos.injectors.contract import CapabilityCheck, get_capability_checks
+from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_chaos.kernel_modules import advise_on_unbuilt, describe_unbuilt, find_unbuilt
 
 _LOOPBACK_INDEX: Final = 1
@@ -21,10 +20,11 @@ _LOOPBACK_INDEX: Final = 1
 
 def detect(version: str) -> Capabilities:
     """Runs all capability checks. Takes under a second on an idle machine, and leaves nothing behind."""
-    checks: dict[str, CapabilityCheck] = {}
+    # No fault of the lab needs netem, but `faultlab doctor` reports it for other tools.
+    checks = {"netem": CapabilityCheck("delay, loss and reordering of packets", _try_netem)}
     for injector in INJECTORS.values():
-        checks |= get_capability_checks(injector)
-    results = [_run_check(name, check) for name, check in (checks | _UNUSED_CHECKS).items()]
+        checks |= injector.capability_checks
+    results = [_run_check(name, check) for name, check in checks.items()]
     return Capabilities(version=version, kernel=platform.release(), capabilities=tuple(results))
 
 
@@ -53,22 +53,7 @@ def _run_check(name: str, check: CapabilityCheck) -> Capability:
     return Capability(name, False, reason, check.remedy)
 
 
-def _make_qdisc_attempt(kind: str, **parameters: object) -> Callable[[], None]:
-    """Returns a function that tries to add a queueing discipline of this kind to the loopback interface."""
-
-    def attempt() -> None:
-        with IPRoute() as route:
-            route.tc("add", kind, _LOOPBACK_INDEX, handle="1:", **parameters)
-
-    return attempt
-
-
-_UNUSED_CHECKS: Final = {
-    "netem": CapabilityCheck(
-        "delay, loss and reordering of packets", _make_qdisc_attempt("netem", delay=1000)
-    ),
-    "tbf": CapabilityCheck(
-        "a bandwidth for packets", _make_qdisc_attempt("tbf", rate="1mbit", burst=4096, latency="10ms")
-    ),
-}
-"""Capabilities that no injector needs yet."""
+def _try_netem() -> None:
+    """Adds the queueing discipline netem to the loopback interface."""
+    with IPRoute() as route:
+        route.tc("add", "netem", _LOOPBACK_INDEX, handle="1:", delay=1000)

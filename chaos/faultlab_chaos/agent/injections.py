@@ -30,7 +30,6 @@ from faultlab_chaos.injectors.contract import (
     FindsLeftovers,
     Injector,
     KeepsResults,
-    read_active_injections,
 )
 from faultlab_chaos.tracing.attachments import limit_start_wait
 
@@ -111,7 +110,7 @@ class InjectionManager:
         """
         states: list[InjectionState] = []
         for injector in self._injectors.values():
-            states += read_active_injections(injector)
+            states += injector.active()
         ended: list[InjectionState] = []
         for injector in self._injectors.values():
             if isinstance(injector, KeepsResults):

@@ -40,4 +40,4 @@ class CpuCounters(msgspec.Struct, frozen=True, rename="camel"):
     """The CPU time of all containers, by the pod's name; it drops when one ends. Pods that have no process
     are left out."""
     run_queues: dict[str, RunQueue] = {}
-    """Each pod's run-queue counters, which drop when a thread ends. An older agent sends none."""
+    """Each pod's run-queue counters, which drop when a thread ends."""

@@ -65,10 +65,10 @@ def make_tag(injection_id: str) -> bytes:
 
 
 def make_marking(injection_id: str, test: str) -> bytes:
-    """Returns the prefix of a probe that tests one effect of one fault.
+    """Returns the bytes that begin a probe datagram for the effect `test`, such as `loss`, of one fault.
 
-    That effect is applied to it with certainty, and no other. So a few probes prove even a rare effect,
-    however many faults overlap.
+    The shaper always applies that effect to such a datagram, whatever the effect's percentage, and skips the
+    other effects and faults. So a few probes prove a loss of 0.1 %, even while several faults overlap.
     """
     return TEST_PREFIX + make_tag(injection_id) + test.encode().ljust(TEST_NAME_BYTES)
 

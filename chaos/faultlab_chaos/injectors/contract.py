@@ -6,7 +6,7 @@ the process that maintains it.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, ClassVar, Final, NamedTuple, Protocol, TypeVar, runtime_checkable
+from typing import ClassVar, Final, NamedTuple, Protocol, TypeVar, runtime_checkable
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.namespaces import NetworkNamespace
@@ -39,10 +39,6 @@ ALLOW_PTRACE: Final = (
     "forbid ptrace"
 )
 """The remedy for all checks that trace a process."""
-
-
-Trial = CapabilityCheck
-"""The name of `CapabilityCheck` in earlier releases."""
 
 
 class Injector(Protocol[InjectionT]):
@@ -86,18 +82,6 @@ class Injector(Protocol[InjectionT]):
 
         Active injections expire with their leases.
         """
-
-
-def read_active_injections(injector: Injector[Any]) -> list[InjectionState]:
-    """Calls `active`, or `standing` in an injector that was written for an earlier release."""
-    read = getattr(injector, "standing", None) or injector.active
-    return read()
-
-
-def get_capability_checks(injector: type[Injector[Any]]) -> dict[str, CapabilityCheck]:
-    """Returns `capability_checks`, or `trials` of an injector that was written for an earlier release."""
-    earlier: dict[str, CapabilityCheck] | None = getattr(injector, "trials", None)
-    return injector.capability_checks if earlier is None else earlier
 
 
 @runtime_checkable

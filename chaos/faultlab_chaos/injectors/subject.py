@@ -11,7 +11,7 @@ from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import MAX_LEASE_MS, MAX_NAME_LENGTH
 from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.errors import ContainerNotFound, KernelRefused
-from faultlab_chaos.injectors.contract import Injector, read_active_injections
+from faultlab_chaos.injectors.contract import Injector
 from faultlab_chaos.tracing.processes import read_start_ticks
 
 NAME: Final = "trial".ljust(MAX_NAME_LENGTH, "-")
@@ -102,7 +102,7 @@ def injected(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterato
         _require_applied(
             injector.apply(NAME, [injection])
         )  # A renewal takes another path than the first injection.
-        _require_applied(read_active_injections(injector))
+        _require_applied(injector.active())
         yield
     finally:
         injector.apply(NAME, [])
@@ -119,12 +119,9 @@ def inject_and_measure(injector: Injector[_InjectionT], injection: _InjectionT) 
         _require_applied(injector.apply(NAME, [injection]))
         yield
         deadline = time.monotonic() + TIMEOUT_S
-        while (
-            not all(state.applied for state in read_active_injections(injector))
-            and time.monotonic() < deadline
-        ):
+        while not all(state.applied for state in injector.active()) and time.monotonic() < deadline:
             time.sleep(0.01)
-        _require_applied(read_active_injections(injector))
+        _require_applied(injector.active())
     finally:
         injector.apply(NAME, [])
 

@@ -122,9 +122,6 @@ class Agents:
         """Returns the injections that are active on the node."""
         return await self._request_injections("GET", node, None)
 
-    standing = fetch_active_injections
-    """The name in earlier releases, which the `prove` of an added fault may call."""
-
     async def fetch_states(self, fault: str, pods: Iterable[PodLocation]) -> dict[str, InjectionState]:
         """Asks the agents of these pods' nodes whether a fault is applied, and returns states by pod name.
 

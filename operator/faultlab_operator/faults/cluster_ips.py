@@ -221,5 +221,5 @@ async def _handshake(agents: AgentClient, route: _Route, wait_ms: int) -> traffi
     request = traffic.Handshake(route.client.ref, address, route.service.port or 0, wait_ms)
     try:
         return await agents.post(route.client.node, "/v1/traffic/handshake", request, traffic.Opened, wait_ms)
-    except AgentError:  # Another fault keeps the client down, or the agent is of an earlier release.
+    except AgentError:  # Another fault keeps the client down.
         return traffic.Opened("unreachable", 0.0)

@@ -17,8 +17,8 @@ from faultlab_operator.services import Services
 MIN_INTERVAL_S: Final = 1.0
 """Agents search in the thread that renews leases, so audits run one at a time and this far apart."""
 
-_OPTIONAL_CAPABILITIES = ("netem", "tbf")
-"""Agents report these too, but delay, loss and rate limits work without them."""
+_OPTIONAL_CAPABILITY: Final = "netem"
+"""Agents report this too, but no fault of the lab needs it."""
 
 
 class FaultAudit:
@@ -70,7 +70,7 @@ class FaultAudit:
         unsupported = tuple(
             f"{capability.name}: {capability.message}"
             for capability in capabilities
-            if not capability.available and capability.name not in _OPTIONAL_CAPABILITIES
+            if not capability.available and capability.name != _OPTIONAL_CAPABILITY
         )
         unsearched = tuple(sorted(set(map(self._describe_result, search.unsearched))))
         return NodeAudit(

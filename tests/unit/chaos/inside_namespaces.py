@@ -481,7 +481,7 @@ async def test_what_the_kernel_can_do_is_reported_with_a_message_each(node: Node
     assert able["setns"]
     assert able["nftables"]
     assert able["nftables-ipv6"]
-    assert {"netem", "tbf", "ptrace"} <= set(able)
+    assert {"netem", "ptrace"} <= set(able)
 
 
 async def test_repeated_puts_for_five_pods_leave_the_agent_under_60_mb_and_40_descriptors(

@@ -74,17 +74,8 @@ class Locker(Protocol):
     The backends inherit from this class, which gives them `attempts`.
     """
 
-    looks: int = 0
-    """Deprecated: use `attempts`. The count is stored here, so subclasses that override it still work."""
-
-    @property
-    def attempts(self) -> int:
-        """How often this client has tried to get a lock: once per `acquire`, and at each retry or wake-up."""
-        return self.looks
-
-    @attempts.setter
-    def attempts(self, count: int) -> None:
-        self.looks = count
+    attempts: int = 0
+    """How often this client has tried to get a lock: once per `acquire`, and at each retry or wake-up."""
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock for `lease_s`, waiting up to `wait_s` (None: forever). Raises Busy on a timeout,

@@ -10,7 +10,6 @@ from faultlab_chaos.contract.wire import ClockInjection, PodRef
 
 _FORMAT: Final = struct.Struct("<2s8s8sqi??q")
 _MAGIC: Final = b"\xff\xff"
-"""Earlier versions stored the length of a JSON note here, which was never this large."""
 NOTE_BYTES: Final = _FORMAT.size
 
 
@@ -43,7 +42,7 @@ class Note(NamedTuple):
 
     @classmethod
     def decode(cls, stored: bytes) -> "Note | None":
-        """Parses a stored note. Returns None if it has another version's format."""
+        """Parses a stored note. Returns None if the bytes are no note."""
         magic, *fields = _FORMAT.unpack(stored)
         return cls(*fields) if magic == _MAGIC else None
 

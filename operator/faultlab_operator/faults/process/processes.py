@@ -204,7 +204,7 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
         return Proof(
             not remaining, f"{remaining} are still paused" if remaining else "no process is paused any longer"
         )
-    onsets = _collect_onsets(fault, states) if fault.spec.triggered else ()
+    onsets = failpoints.extract_onsets(states.values()) if fault.spec.triggered else ()
     _record_victims(fault, onsets, states, target_pods)
     if problem := _describe_unconfirmed(fault, states, target_pods):
         return Proof(False, problem, onsets)
@@ -246,10 +246,3 @@ def _describe_unconfirmed(
         if state is not None and not state.applied:
             return f"{name}: {state.message}"
     return ""
-
-
-def _collect_onsets(fault: ProcessFault, states: Mapping[str, InjectionState]) -> tuple[tuple[str, str], ...]:
-    """Returns each pod with the time at which it was hit, or the injection's if an older agent gives none."""
-    injected_at = fault.status.injected_at
-    undated = {name: injected_at for name, state in states.items() if state.applied and injected_at}
-    return tuple((undated | dict(failpoints.extract_onsets(states.values()))).items())
