@@ -88,8 +88,7 @@ class Injection(msgspec.Struct, frozen=True, rename="camel", tag_field="kind"):
 class PartitionInjection(Injection, frozen=True, tag="partition"):
     """Pods that drop packets from some addresses."""
 
-    deaf: tuple[DropRule, ...]
-    """The drop rules."""
+    drop_rules: tuple[DropRule, ...]
 
 
 class Trigger(msgspec.Struct, frozen=True, rename="camel"):

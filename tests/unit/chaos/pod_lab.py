@@ -289,4 +289,4 @@ def drop_rule(pod: Pod, *sources: Pod) -> DropRule:
 
 
 def injection(name: str, *rules: DropRule, lease_ms: int = 5000) -> PartitionInjection:
-    return PartitionInjection(id=f"faultlab/{name}/uid", lease_ms=lease_ms, deaf=rules)
+    return PartitionInjection(id=f"faultlab/{name}/uid", lease_ms=lease_ms, drop_rules=rules)

@@ -90,7 +90,7 @@ class PartitionInjector:
         partition = PartitionInjection(
             id="demo/isolate-leader/UID",
             lease_ms=3000,
-            deaf=(DropRule(pod, sources=("10.244.1.7", "10.244.2.9")),),
+            drop_rules=(DropRule(pod, sources=("10.244.1.7", "10.244.2.9")),),
         )
         injector = PartitionInjector(finder)
         injector.tidy()  # Adopts the partitions of an earlier agent.
@@ -114,8 +114,8 @@ class PartitionInjector:
 
     def check(self, injection: PartitionInjection) -> None:
         """Raises RequestRefused if the partition exceeds a limit, such as the number of pods or addresses."""
-        check_count(f"drop rules of {injection.id}", len(injection.deaf), MAX_DROP_RULES)
-        for rule in injection.deaf:
+        check_count(f"drop rules of {injection.id}", len(injection.drop_rules), MAX_DROP_RULES)
+        for rule in injection.drop_rules:
             check_pod(rule.pod)
             check_count(f"sources of {injection.id}", len(rule.addresses), MAX_SOURCES)
 
@@ -285,7 +285,7 @@ class _ApplyOperation:
         """Opens the namespace of each pod that a drop rule names, or records why that is impossible."""
         pods: set[PodRef] = set()
         for injection in injections:
-            pods.update(rule.pod for rule in injection.deaf)
+            pods.update(rule.pod for rule in injection.drop_rules)
         for pod, container in self._finder.find(pods).items():
             if isinstance(container, ContainerNotFound):
                 self._open_errors[pod] = container
@@ -325,9 +325,11 @@ class _ApplyOperation:
         try:
             _check_sources(injection)
         except ChaosError as error:
-            self._states += [self._make_failed_state(injection, rule.pod, error) for rule in injection.deaf]
+            self._states += [
+                self._make_failed_state(injection, rule.pod, error) for rule in injection.drop_rules
+            ]
             return
-        for rule in injection.deaf:
+        for rule in injection.drop_rules:
             if rule.pod in self._open_errors:
                 self._states.append(self._make_failed_state(injection, rule.pod, self._open_errors[rule.pod]))
             elif not rule.addresses:
@@ -452,7 +454,7 @@ def _check_sources(injection: PartitionInjection) -> None:
     """Raises ChaosError if any drop rule names an address that must stay reachable, such as the node's."""
     sources: set[str] = set()
     service_addresses: set[str] = set()
-    for rule in injection.deaf:
+    for rule in injection.drop_rules:
         sources.update(rule.addresses)
         service_addresses.update(rule.services)
     for source in sorted(sources):

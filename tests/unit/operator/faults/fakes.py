@@ -102,7 +102,7 @@ class FakeAgents:
                 remaining_ms = int((until - now) * 1000)
                 states += [
                     InjectionState(id_, "faultlab-operator", rule.pod, True, lease_remaining_ms=remaining_ms)
-                    for rule in injection.deaf
+                    for rule in injection.drop_rules
                 ]
         return InjectionsStatus(tuple(states))
 
@@ -149,7 +149,7 @@ class FakeAgents:
         for faults in self.held.values():
             for until, injection in faults.values():
                 if until > now and any(
-                    rule.pod.name == target and address in rule.sources for rule in injection.deaf
+                    rule.pod.name == target and address in rule.sources for rule in injection.drop_rules
                 ):
                     return True
         return False

@@ -56,7 +56,7 @@ async def chosen(lab: Lab, kind: str, **spec: Any) -> Any:
 async def inject(lab: Lab, partition: Any, except_in: str = "") -> None:
     pods = find_scope(partition, lab.cache).pods
     for node, injection in FAULTS["NetworkPartition"].injections(partition, pods).items():
-        rules = tuple(rule for rule in injection.deaf if rule.pod.name != except_in)  # type: ignore[union-attr]
+        rules = tuple(rule for rule in injection.drop_rules if rule.pod.name != except_in)  # type: ignore[union-attr]
         await lab.agents.put(node, WantedInjections("test", (type(injection)(partition.id, 60_000, rules),)))  # type: ignore[arg-type,call-arg]
 
 

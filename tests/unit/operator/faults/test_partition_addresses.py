@@ -48,7 +48,9 @@ async def test_pods_of_the_same_names_in_another_namespace_are_left_alone(lab: L
     async with driven(lab, key):
         await until(lambda: lab.status(key).get("observedAt"))
         injections = [injection for faults in lab.agents.held.values() for _, injection in faults.values()]
-        assert {rule.pod.namespace for injection in injections for rule in injection.deaf} == {NAMESPACE}
+        assert {rule.pod.namespace for injection in injections for rule in injection.drop_rules} == {
+            NAMESPACE
+        }
     assert lab.status(key)["namespace"] == NAMESPACE
 
 
@@ -98,7 +100,7 @@ async def test_an_address_that_went_to_a_pod_of_another_system_is_not_cut_any_mo
 
         def sources() -> set[str]:
             held = [injection for faults in lab.agents.held.values() for _, injection in faults.values()]
-            return {source for injection in held for rule in injection.deaf for source in rule.sources}
+            return {source for injection in held for rule in injection.drop_rules for source in rule.sources}
 
         assert address in sources()
         lab.cache.drop(gone)

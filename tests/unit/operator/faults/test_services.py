@@ -98,7 +98,7 @@ async def test_a_cut_between_two_workloads_covers_their_services_and_spares_the_
     async with driven(lab, key):
         assert_mentions(await observed(lab, key), "Service cache", "times out")
         ((_, injection),) = lab.agents.held["node-0"].values()
-        unheard = {rule.pod.name: rule.services for rule in injection.deaf}
+        unheard = {rule.pod.name: rule.services for rule in injection.drop_rules}
         assert unheard == {"cache-x": ("10.96.0.1",), "web-a": ("10.96.0.2",), "web-b": ("10.96.0.2",)}
         assert lab.status(key)["cut"] == "cache-x | web-a,web-b (isolate)"
 
