@@ -278,7 +278,7 @@ class Startup:
             is_waiting=any(self.exits.get(other, 0) < 2 for other in awaited & unready),
             may_be_waiting=unprobed or bool(unready - self._backing_off),
             may_get_new_pod=name not in self._stores | self._restarted and workloads[name]["kind"] != "Job",
-            start_period_s=parse_seconds(service.get("healthcheck", {}).get("start_period", "")),
+            start_period_s=parse_seconds(service.get("healthcheck", {}).get("start_period", "0s")),
         )
         for container in list_unfinished_containers(pod):
             key = (pod["metadata"]["uid"], container["name"])

@@ -7,6 +7,8 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
+import durationpy
+
 from faultlab.masking.manifests import mask_manifest
 from faultlab.masking.masker import Masker, SecretFinder
 from faultlab.text import join_names
@@ -45,7 +47,6 @@ _OPAQUE: Final = re.compile(r"(?![a-z/._-]{1,15}$|[\d.:]+$)\S{8,}")
 """A value that may be a secret whatever its name: neither a short word nor a number."""
 _UNUSUAL_NAME: Final = re.compile(r"(?![A-Z]+(_[A-Z\d]+)+$)\w[-\w.]{0,252}", re.ASCII)
 """A variable's name that can be a Secret's key, and is not of the form DATABASE_URL."""
-_UNITS_S: Final = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
 
 
 class Translation:
@@ -320,8 +321,7 @@ def list_published_ports(service: Document) -> list[int]:
 
 def parse_seconds(duration: str) -> int:
     """Returns a Go duration such as `1m30s` in whole seconds, and at least 1."""
-    parts = re.findall(r"([\d.]+)(ms|h|m|s)", duration)
-    return max(1, math.ceil(sum(float(number) * _UNITS_S[unit] for number, unit in parts)))
+    return max(1, math.ceil(durationpy.from_str(duration).total_seconds()))
 
 
 def _list_known_ports(service: Document) -> list[int]:
