@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 import msgspec
 
 from faultlab_embedded.apiserver.formats import Object, ResponseFormat
-from faultlab_embedded.apiserver.table import Columns, build_table, get_columns
 from faultlab_embedded.apiserver.target import Target
+from faultlab_embedded.kinds.columns import BUILTIN_COLUMNS, NAME, Column, make_age_column, make_custom_column
+from faultlab_embedded.kinds.podcolumns import build_row_conditions
+from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import BadRequest, NotAcceptable
 from faultlab_embedded.store.log import Record
 from faultlab_embedded.store.views import encode_as, encode_item, to_served_version
 
 META_V1 = "meta.k8s.io/v1"
+Columns = Sequence[Column]
 
 
 class ObjectEncoder:
@@ -82,7 +86,7 @@ class TableEncoder(ObjectEncoder):
                 "Unable to convert to Table as requested: includeObject: Invalid value: "
                 f"{json.dumps(self._include)}: must be 'Metadata', 'Object', 'None', or empty"
             )
-        self._columns: Columns = (*get_columns(target.resource, target.version), *extra_columns)
+        self._columns: Columns = (*_get_columns(target.resource, target.version), *extra_columns)
 
     def encode_record(self, record: Record) -> bytes:
         """Returns the JSON of a Table with one row, at the record's resource version."""
@@ -118,7 +122,7 @@ class TableEncoder(ObjectEncoder):
             included = (
                 converted if self._include == "Object" else [to_partial_metadata(obj) for obj in converted]
             )
-        return msgspec.json.encode(build_table(self._columns, converted, included, meta, head=head))
+        return msgspec.json.encode(_build_table(self._columns, converted, included, meta, head=head))
 
 
 def to_partial_metadata(obj: Object) -> Object:
@@ -156,3 +160,48 @@ def _get_go_type_name(target: Target) -> str:
     if target.resource.custom:
         return "*unstructured.Unstructured"
     return f"*{target.resource.group.partition('.')[0] or 'core'}.{target.resource.kind}"
+
+
+def _get_columns(resource: Resource, version: str) -> Columns:
+    """Returns a resource's columns: the built-in ones, those from its CRD, or else name and age."""
+    if resource.custom:
+        crd_columns = [make_custom_column(definition) for definition in resource.columns.get(version, ())]
+        return (NAME, *(crd_columns or [make_age_column("date")]))
+    return BUILTIN_COLUMNS.get(resource.key, (NAME, make_age_column()))
+
+
+def _build_table(
+    columns: Columns,
+    objects: Sequence[Object],
+    included: Sequence[Object | None],
+    meta: Object,
+    *,
+    head: bool,
+) -> Object:
+    """Builds a Table with one row for each object.
+
+    `included` has the value of each row's `object` field. Without `head`, the column definitions are omitted
+    (in a watch, only the first event has them).
+    """
+    rows: list[Object] = []
+    for obj, row_object in zip(objects, included, strict=True):
+        row: Object = {"cells": [_compute_cell(column, obj) for column in columns]}
+        if conditions := build_row_conditions(obj):
+            row["conditions"] = conditions
+        rows.append({**row, "object": row_object})
+    return {
+        "kind": "Table",
+        "apiVersion": "meta.k8s.io/v1",
+        "metadata": meta,
+        "columnDefinitions": [column.to_definition() for column in columns] if head else None,
+        "rows": rows,
+    }
+
+
+def _compute_cell(column: Column, obj: Object) -> Any:
+    """Returns the column's value for the object, or "<unknown>" if the object has an unexpected shape."""
+    # A column is only a view, so an object of unexpected shape must not fail the whole list.
+    try:
+        return column.value(obj)
+    except (KeyError, TypeError, ValueError, AttributeError, IndexError):
+        return "<unknown>"

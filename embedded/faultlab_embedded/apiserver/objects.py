@@ -21,10 +21,10 @@ from faultlab_embedded.apiserver.formats import (
 )
 from faultlab_embedded.apiserver.paging import check_get_version, check_list_version, read_page
 from faultlab_embedded.apiserver.patching import APPLY_PATCH, parse_apply_body, read_patch
-from faultlab_embedded.apiserver.pod_access import ACCESS_COLUMN, ACCESS_WARNING, is_describe
 from faultlab_embedded.apiserver.settings import ApiServerSettings
 from faultlab_embedded.apiserver.target import Target, parse_flag, parse_integer, parse_write_options
 from faultlab_embedded.apiserver.watch import WatchStream
+from faultlab_embedded.kinds.columns import Column
 from faultlab_embedded.store.deletion import JOBS, ORPHANS_WARNING
 from faultlab_embedded.store.errors import (
     ApiError,
@@ -50,6 +50,23 @@ from faultlab_embedded.store.views import to_served_version, to_stored_version
 MAX_WATCHES = 2_000
 """The limit on concurrent watches. Further requests get 429."""
 TargetHandler = Callable[[web.Request, Target], Awaitable[web.StreamResponse]]
+ACCESS_COLUMN = Column(
+    name="Access",
+    value=lambda _: "IP is internal: use faultlab connect, port-forward or exec",
+    description="How to reach the pod from this machine.",
+    priority=1,
+)
+"""An extra column for `get pods -o wide`. A warning would also appear without `-o wide`, which sends the same
+request.
+
+A pod's address exists only inside the world. Dialled from outside, it leaves by the machine's default route
+and may reach somebody else.
+"""
+
+ACCESS_WARNING = (
+    "pod IPs exist only inside the embedded world; from this machine use `faultlab connect STORE`, "
+    "`faultlab port-forward POD PORT` or `faultlab exec POD -- COMMAND`"
+)
 
 
 class ObjectHandlers:
@@ -84,7 +101,7 @@ class ObjectHandlers:
         response = await handler(request, target)
         if target.resource.warning and not response.prepared:
             add_warnings(response, [target.resource.warning])
-        if self._has_private_ip(target) and target.name and is_describe(request):
+        if self._has_private_ip(target) and target.name and _is_describe(request):
             add_warnings(response, [ACCESS_WARNING])
         return response
 
@@ -370,3 +387,11 @@ def _build_deleted_status(target: Target, obj: Object) -> Object:
     if target.resource.group:
         details["group"] = target.resource.group
     return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details}
+
+
+def _is_describe(request: web.Request) -> bool:
+    """Returns whether the request comes from `kubectl describe` or `faultlab describe`.
+
+    Both name their subcommand in a header (KEP-859).
+    """
+    return request.headers.get("Kubectl-Command", "").endswith(" describe")

@@ -1,4 +1,7 @@
-"""The StatefulSet controller: pods with stable ordinals, names and claims."""
+"""The StatefulSet controller: pods with stable ordinals, names and claims.
+
+Owner references implement `persistentVolumeClaimRetentionPolicy`, and garbage collection does the rest.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods, revisions
-from faultlab_embedded.controllers.claims import choose_claim_owner, get_claim_names, reconcile_claim_owners
 from faultlab_embedded.controllers.runtime import Source, build_owner_reference, list_owned, map_to_self
 from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.node.recorder import EventRecorder
@@ -20,6 +22,7 @@ Object = Mapping[str, Any]
 RESOURCE = "statefulsets.apps"
 POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name"
 POD_INDEX_LABEL = "apps.kubernetes.io/pod-index"
+_CLAIMS = "persistentvolumeclaims"
 _MIN_READY_CHECK_S = 1.0
 
 
@@ -139,7 +142,7 @@ class StatefulSetReconciler:
         Unless the policy is Parallel, stops at the first pod that must be waited for.
         """
         for ordinal, existing in snapshot.pods.items():
-            reconcile_claim_owners(
+            _reconcile_claim_owners(
                 self._registry, snapshot.obj, ordinal, existing, ordinal not in snapshot.desired_ordinals
             )
         for ordinal in snapshot.desired_ordinals:
@@ -235,12 +238,12 @@ class StatefulSetReconciler:
 
         Raises Conflict if one of the claims is being deleted.
         """
-        claims = get_claim_names(snapshot.obj, ordinal)
+        claims = _get_claim_names(snapshot.obj, ordinal)
         match_labels = (snapshot.obj["spec"].get("selector") or {}).get("matchLabels") or {}
         for template in snapshot.obj["spec"].get("volumeClaimTemplates") or ():
             volume = template["metadata"]["name"]
             name = claims[volume]
-            existing = self._registry.find("persistentvolumeclaims", snapshot.namespace, name)
+            existing = self._registry.find(_CLAIMS, snapshot.namespace, name)
             if existing is not None and "deletionTimestamp" in existing.decode()["metadata"]:
                 raise Conflict(f"pvc {name} is being deleted")
             if existing is not None:
@@ -249,10 +252,10 @@ class StatefulSetReconciler:
             meta: dict[str, Any] = {"name": name, "namespace": snapshot.namespace, "labels": labels}
             if annotations := template["metadata"].get("annotations"):
                 meta["annotations"] = annotations
-            if owner := choose_claim_owner(snapshot.obj, {}, scaled_away=False):
+            if owner := _choose_claim_owner(snapshot.obj, {}, scaled_away=False):
                 meta["ownerReferences"] = [build_owner_reference(owner)]
             claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta}
-            self._registry.create("persistentvolumeclaims", {**claim, "spec": template["spec"]})
+            self._registry.create(_CLAIMS, {**claim, "spec": template["spec"]})
         return claims
 
     # Status
@@ -295,3 +298,44 @@ def _parse_ordinal(obj: Object, pod: str) -> int | None:
     """Returns the ordinal in a pod's name, or None if the set could not have created that name."""
     match = re.fullmatch(re.escape(obj["metadata"]["name"]) + r"-(\d+)", pod)
     return int(match.group(1)) if match else None
+
+
+def _get_claim_names(stateful_set: Object, ordinal: int) -> dict[str, str]:
+    """Returns the claim name for each volume name of the pod with this ordinal."""
+    name = stateful_set["metadata"]["name"]
+    templates = stateful_set["spec"].get("volumeClaimTemplates") or ()
+    return {
+        template["metadata"]["name"]: f"{template['metadata']['name']}-{name}-{ordinal}"
+        for template in templates
+    }
+
+
+def _choose_claim_owner(stateful_set: Object, pod: Object, *, scaled_away: bool) -> Object | None:
+    """Returns the owner that the retention policy gives a pod's claims, or None if they are retained.
+
+    The owner is the pod if it is scaled away under `whenScaled: Delete`, or else the set under `whenDeleted:
+    Delete`.
+    """
+    policy = stateful_set["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
+    if scaled_away and policy.get("whenScaled") == "Delete":
+        return pod
+    return stateful_set if policy.get("whenDeleted") == "Delete" else None
+
+
+def _reconcile_claim_owners(
+    registry: Registry, stateful_set: Object, ordinal: int, pod: Object, scaled_away: bool
+) -> None:
+    """Gives one pod's claims the owner that the retention policy requires, and removes the other owner."""
+    owner = _choose_claim_owner(stateful_set, pod, scaled_away=scaled_away)
+    managed_uids = {stateful_set["metadata"]["uid"], pod["metadata"]["uid"]}
+    namespace = stateful_set["metadata"]["namespace"]
+    for name in _get_claim_names(stateful_set, ordinal).values():
+        found = registry.find(_CLAIMS, namespace, name)
+        if found is None:
+            continue
+        references = found.decode()["metadata"].get("ownerReferences") or []
+        desired = [reference for reference in references if reference["uid"] not in managed_uids]
+        if owner is not None:
+            desired.append(build_owner_reference(owner))
+        if desired != references:
+            registry.patch(_CLAIMS, namespace, name, {"metadata": {"ownerReferences": desired or None}})

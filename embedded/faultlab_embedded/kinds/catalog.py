@@ -8,11 +8,11 @@ from dataclasses import replace
 from faultlab_embedded.kinds import core, policies, workloads
 from faultlab_embedded.kinds.base import BuiltinStrategy
 from faultlab_embedded.kinds.crd import CrdStrategy
-from faultlab_embedded.kinds.events import EventView
 from faultlab_embedded.kinds.pods import PodStrategy
 from faultlab_embedded.store import names
 from faultlab_embedded.store.catalog import Catalog, Conversion, Resource, ScalePaths
 from faultlab_embedded.store.errors import FieldError
+from faultlab_embedded.store.strategy import Object
 
 _STRATEGIES: dict[str, type[BuiltinStrategy]] = {
     "ClusterRole": policies.RoleStrategy,
@@ -68,6 +68,15 @@ _RETURNING_DELETED = frozenset(
 _ENDPOINTS_WARNING = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
 _IN_ALL = frozenset(("pods", "services", "statefulsets", "deployments", "replicasets", "daemonsets", "jobs"))
 """The resources that `kubectl get all` shows."""
+_RENAMED_EVENT_FIELDS = {
+    "involvedObject": "regarding",
+    "message": "note",
+    "source": "deprecatedSource",
+    "firstTimestamp": "deprecatedFirstTimestamp",
+    "lastTimestamp": "deprecatedLastTimestamp",
+    "count": "deprecatedCount",
+    "reportingComponent": "reportingController",
+}
 
 
 def build_builtin_catalog() -> Catalog:
@@ -177,3 +186,17 @@ def _make_resource(
         conversion=conversion,
         strategies={version: _STRATEGIES.get(kind, BuiltinStrategy)(group, version, kind)},
     )
+
+
+class EventView:
+    """Converts Events between core/v1 (stored) and events.k8s.io/v1 (served)."""
+
+    def from_storage(self, obj: Object) -> Object:
+        """Converts a stored core/v1 Event to events.k8s.io/v1."""
+        renamed = {_RENAMED_EVENT_FIELDS.get(key, key): value for key, value in obj.items()}
+        return {**renamed, "apiVersion": "events.k8s.io/v1"}
+
+    def to_storage(self, obj: Object) -> Object:
+        """Converts an events.k8s.io/v1 Event to core/v1, for storage."""
+        stored_names = {new: old for old, new in _RENAMED_EVENT_FIELDS.items()}
+        return {**{stored_names.get(key, key): value for key, value in obj.items()}, "apiVersion": "v1"}

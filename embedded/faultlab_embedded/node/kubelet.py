@@ -13,14 +13,16 @@ from functools import partial
 from typing import Any
 
 from faultlab_embedded.node import logs
-from faultlab_embedded.node.container_access import ContainerAccess
+from faultlab_embedded.node.container import ContainerRunner
 from faultlab_embedded.node.context import NodeContext
 from faultlab_embedded.node.node_object import NodeObject
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.pod import PodWorker
+from faultlab_embedded.node.runtime.launch import StartFailed
 from faultlab_embedded.node.scheduler import schedule
 from faultlab_embedded.node.static import StaticPods
-from faultlab_embedded.store.errors import BadRequest, ServiceUnavailable
+from faultlab_embedded.remote.sessions import Program
+from faultlab_embedded.store.errors import BadRequest, InternalError, ServiceUnavailable
 from faultlab_embedded.store.log import Record
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.tasks import start_task
@@ -278,3 +280,30 @@ def _get_container_state(record: Record, container: str) -> Object:
         if container_status["name"] == container:
             return dict(container_status["state"])
     return {"waiting": {"reason": "PodInitializing"}}
+
+
+class ContainerAccess:
+    """Implements exec and attach for one running container."""
+
+    def __init__(self, runner: ContainerRunner) -> None:
+        self._runner = runner
+
+    async def execute(self, command: Sequence[str], *, stdin: bool, terminal: bool) -> Program:
+        """Starts a command in the container. Raises InternalError, worded as by a container runtime."""
+        try:
+            return await self._runner.execute_interactive(list(command), stdin=stdin, terminal=terminal)
+        except (StartFailed, OSError) as error:
+            raise _make_error("executing command in", error) from error
+
+    async def attach(self) -> Program:
+        """Attaches to the container's main process. Raises InternalError."""
+        try:
+            return self._runner.attach()
+        except StartFailed as error:
+            raise _make_error("attaching to", error) from error
+
+
+def _make_error(action: str, error: Exception) -> InternalError:
+    """Returns an InternalError that says "error <action> container", followed by the cause."""
+    message = f"error {action} container: {error}"
+    return InternalError(f"Internal error occurred: {message}", details={"causes": [{"message": message}]})

@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
+import signal
 from collections.abc import AsyncIterator, Mapping
+from pathlib import Path
 
 from faultlab_embedded.node.runtime import stdio
 from faultlab_embedded.node.runtime.launch import ExecSpec, Launcher, Process
-from faultlab_embedded.node.runtime.sessions import end_session
 from faultlab_kube.remote.channels import Channel
 
 MAX_OUTPUT_BYTES = 10_240
 LINGER_S = 1.0
 """Timeout for other processes to close a program's output after it exits."""
+HANGUP_GRACE_S = 1.0
+"""The delay between SIGHUP and SIGKILL."""
+_POLL_S = 0.02
+_KILL_ROUNDS = 50
 
 
 async def run(launcher: Launcher, pid: int, exec_spec: ExecSpec, timeout_s: float) -> tuple[int, str]:
@@ -76,7 +82,7 @@ class ExecSession:
 
     async def hang_up(self) -> None:
         """Ends the program and every process in its session."""
-        await end_session(self._process.pid)
+        await _end_session(self._process.pid)
 
     def close(self) -> None:
         """Closes the node's ends of the command's input and outputs, without killing the command."""
@@ -99,3 +105,42 @@ async def start(
     finally:
         streams.close_child_ends()
     return ExecSession(process, streams.take_input(), streams.outputs)
+
+
+async def _end_session(leader: int) -> None:
+    """Ends a session's processes with SIGHUP, as closing a terminal does, and the survivors with SIGKILL."""
+    _signal(leader, signal.SIGHUP)
+    _signal(leader, signal.SIGCONT)  # a stopped process would not handle SIGHUP
+    try:
+        for _ in range(int(HANGUP_GRACE_S / _POLL_S)):
+            if not _list_members(leader):
+                return
+            await asyncio.sleep(_POLL_S)
+    finally:  # even if the waiter is cancelled
+        _signal(leader, signal.SIGKILL)
+    for _ in range(_KILL_ROUNDS):  # a process may have forked just before it was killed
+        if not _signal(leader, signal.SIGKILL):
+            return
+        await asyncio.sleep(_POLL_S)
+
+
+def _signal(leader: int, number: signal.Signals) -> bool:
+    """Sends a signal to every process of the session. Returns whether there were any."""
+    pids = _list_members(leader)
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+    return bool(pids)
+
+
+def _list_members(leader: int) -> list[int]:
+    """Returns the PIDs of a session's live processes."""
+    pids: list[int] = []
+    for entry in Path("/proc").iterdir():
+        if entry.name.isdigit():
+            with contextlib.suppress(OSError, ValueError):
+                # After the name in brackets, which may hold anything: state, parent, group, session.
+                state, _, _, session = (entry / "stat").read_text().rpartition(")")[2].split()[:4]
+                if int(session) == leader and state not in "ZX":
+                    pids.append(int(entry.name))
+    return pids

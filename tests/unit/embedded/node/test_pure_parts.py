@@ -15,8 +15,8 @@ import pytest
 from faultlab_embedded.images.errors import UnknownImage
 from faultlab_embedded.images.versions import normalize
 from faultlab_embedded.kinds.columns import BUILTIN_COLUMNS
+from faultlab_embedded.network.bridge import AddressPool, PoolExhausted
 from faultlab_embedded.network.names import build_service_lines, render_hosts_file
-from faultlab_embedded.network.pool import AddressPool, PoolExhausted
 from faultlab_embedded.node import logs
 from faultlab_embedded.node.backoff import BackOff
 from faultlab_embedded.node.environment import (
