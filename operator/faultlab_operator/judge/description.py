@@ -119,15 +119,21 @@ def _list_reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
     if decision.verdict == "Inconclusive" and failed_to_start(record):
         return (*invalidity, *doubts)  # What the checks lack only follows from that.
 
-    explained = {reason.doubt.explains for reason in decision.doubts if reason.doubt.explains}
-    checks = [check for check in decision.checks if check.result != "unknown" or check.check not in explained]
-    violated = [f"{check.name}: {check.message}" for check in select_failures(checks)]
-    # A check that a busy machine left undecided is among the doubts already.
-    undecided = [check for check in checks if check.result == "unknown" and not check.busy_machine]
-    unknown = [f"{check.name} is unknown: {check.message}" for check in undecided]
+    violated = [f"{check.name}: {check.message}" for check in select_failures(decision.checks)]
+    unknown = _describe_undecided_checks(decision)
     if record.abort_reason:
         others = [reason for reason in invalidity if reason != record.abort_reason]
         return (record.abort_reason, *violated, *others, *doubts, *unknown)
     if decision.verdict == "Fail":
         return (*violated, *invalidity, *doubts, *unknown)
     return (*invalidity, *doubts, *unknown, *violated)
+
+
+def _describe_undecided_checks(decision: Decision) -> list[str]:
+    """Returns a reason for each unknown check, unless a doubt, such as a busy machine, already gives it."""
+    explained = {reason.doubt.explains for reason in decision.doubts}
+    return [
+        f"{check.name} is unknown: {check.message}"
+        for check in decision.checks
+        if check.result == "unknown" and check.check not in explained and not check.busy_machine
+    ]

@@ -1,9 +1,14 @@
 """Reads the diagnostics of a run, and picks the lead for its summary."""
 
+import dataclasses
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import chain
+from operator import attrgetter
 from pathlib import Path
 from typing import Final
+
+from msgspec.structs import replace
 
 from faultlab.contract.run import VerdictDocument
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
@@ -45,6 +50,11 @@ class Diagnosis:
     errors: Sequence[LoggedError] = ()
     lead: Lead | None = None
 
+    @property
+    def crashes(self) -> list[Termination]:
+        """The terminations that neither a fault nor a pod's removal caused, sorted by time."""
+        return sorted(filter(_is_crash, self.containers.terminations), key=attrgetter("time_ns"))
+
 
 def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Diagnosis:
     """Reads the diagnostics in a run's directory, and finds the errors that are new in the logs.
@@ -52,56 +62,93 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Dia
     Unless the run passed, also picks the lead: the errors, crash or response that may explain the verdict.
     Raises RecordError if a file is damaged.
     """
+    diagnosis = _read_diagnostics(directory)
+    timeline = _build_timeline(run, verdict)
+    if timeline:
+        errors = find_new_errors(diagnosis.records, timeline, _collect_targets(run))
+        diagnosis = dataclasses.replace(diagnosis, errors=errors)
+    if verdict.verdict == "Pass":
+        return diagnosis
+    if verdict.verdict == "Fail" and timeline:
+        lead = _explain_failure(diagnosis, run, verdict, timeline)
+    else:
+        lead = _explain_invalid_run(diagnosis, run, verdict, timeline)
+    if not lead.errors and (lead.termination or verdict.verdict == "Fail"):
+        withheld = next((missing.reason for missing in diagnosis.containers.withheld_logs), None)
+        lead = replace(lead, withheld_logs=withheld)
+    return _add_lead(diagnosis, lead)
+
+
+def _read_diagnostics(directory: Path) -> Diagnosis:
+    """Returns the files of a run's diagnostics, with the logs parsed into records."""
     containers = read_containers(directory)
     logs = read_logs(directory)
-    responses = read_responses(directory)
-    records: list[LogRecord] = []
-    for log in logs.containers:
-        records += read_records(log)
-    records.sort(key=lambda record: record.time_ns)
-    timeline = _build_timeline(run, verdict)
-    targets: set[str] = set()
-    for fault in run.record.faults:
-        targets.update(fault.cut_off or fault.pods or ())
-    errors = find_new_errors(records, timeline, targets) if timeline else []
-    crashes = sorted(filter(_is_crash, containers.terminations), key=lambda crash: crash.time_ns)
+    records = sorted(chain.from_iterable(map(read_records, logs.containers)), key=attrgetter("time_ns"))
+    return Diagnosis(containers, logs, read_responses(directory), records)
 
-    quoted: list[LoggedError] = []
-    crash = response = None
-    if verdict.verdict == "Fail" and timeline:
-        crash = next((crash for crash in crashes if crash.time_ns >= timeline.onset_ns), None)
+
+def _collect_targets(run: RecordedRun) -> set[str]:
+    """Returns the pods that a fault hit. For a partition, those are the pods that it cut off."""
+    return set(chain.from_iterable(fault.cut_off or fault.pods or () for fault in run.record.faults))
+
+
+def _explain_failure(
+    diagnosis: Diagnosis, run: RecordedRun, verdict: VerdictDocument, timeline: ErrorTimeline
+) -> Lead:
+    """Returns the lead for a Fail: the first crash since the onset, the best errors and an error response."""
+    crash = next((crash for crash in diagnosis.crashes if crash.time_ns >= timeline.onset_ns), None)
+    fatal = _explain_crash(crash, diagnosis.records, was_serving=True)
+    errors = _pick_errors(_select_suspect_errors(diagnosis.errors, run, verdict), fatal)
+    errors = errors or _explain_crash(crash, diagnosis.records)
+    response = _pick_response(diagnosis.responses.responses, run, timeline)
+    return Lead(verdict.started_at, tuple(errors), crash, response)
+
+
+def _select_suspect_errors(
+    errors: Sequence[LoggedError], run: RecordedRun, verdict: VerdictDocument
+) -> Sequence[LoggedError]:
+    """Returns the errors without those that the system logs under a fault even if it copes."""
+    kinds = run.record.kinds_of_systems.values()
+    if not any(SYSTEMS[kind].topology.selects for kind in kinds if kind in SYSTEMS):
         # The lab's own systems log every peer that a fault cuts off, and their checks name the real cause.
-        kinds = run.record.kinds_of_systems.values()
-        is_users_system = any(SYSTEMS[kind].topology.selects for kind in kinds if kind in SYSTEMS)
-        candidates = [error for error in errors if is_users_system or error.frame]
-        if _is_about_lost_writes(verdict):
-            # A store complains while it is killed or cut off, whether or not it loses anything.
-            candidates = [error for error in candidates if error.timing != "inTarget"]
-        fatal = _explain_crash(crash, records, was_serving=True)
-        quoted = _pick_errors(candidates, fatal) or _explain_crash(crash, records)
-        response = _pick_response(responses.responses, run, timeline)
-    elif verdict.verdict != "Pass":
-        has_faults = timeline is not None and timeline.fault_ns is not None
-        if timeline and not has_faults and responses.responses:
-            # The service responded with errors before any fault was injected.
-            quoted = errors[:1]
-            response = _pick_response(responses.responses, run, timeline)
-        if crashes and (not has_faults or run.record.crashes or run.record.not_serving):
-            # The log of the latest restart may not have been collected yet.
-            explained = (crash for crash in reversed(crashes) if _explain_crash(crash, records))
-            crash = next(explained, crashes[-1])
-            quoted = quoted or _explain_crash(crash, records)
-    withheld = None
-    if not quoted and (crash or verdict.verdict == "Fail"):
-        withheld = next((missing.reason for missing in containers.withheld_logs), None)
-    lead = None
-    if quoted or crash or response or withheld:
-        lead = Lead(verdict.started_at, tuple(quoted), crash, response, withheld)
-    listed = {(error.container, error.message, error.frame) for error in quoted}
-    errors = quoted + [
-        error for error in errors if (error.container, error.message, error.frame) not in listed
-    ]
-    return Diagnosis(containers, logs, responses, records, errors, lead)
+        errors = [error for error in errors if error.frame]
+    if _is_about_lost_writes(verdict):
+        # A store complains while it is killed or cut off, whether or not it loses anything.
+        errors = [error for error in errors if error.timing != "inTarget"]
+    return errors
+
+
+def _explain_invalid_run(
+    diagnosis: Diagnosis, run: RecordedRun, verdict: VerdictDocument, timeline: ErrorTimeline | None
+) -> Lead:
+    """Returns the lead for a run that is Inconclusive, or whose clients never began.
+
+    It names what broke before any fault, or a crash from which the system did not recover.
+    """
+    errors: Sequence[LoggedError] = ()
+    crash = None
+    response = None
+    has_faults = timeline is not None and timeline.fault_ns is not None
+    if timeline and not has_faults and diagnosis.responses.responses:
+        errors = diagnosis.errors[:1]
+        response = _pick_response(diagnosis.responses.responses, run, timeline)
+    crashes = diagnosis.crashes
+    if crashes and (not has_faults or run.record.crashes or run.record.not_serving):
+        # The log of the latest restart may not have been collected yet.
+        explained = (crash for crash in reversed(crashes) if _explain_crash(crash, diagnosis.records))
+        crash = next(explained, crashes[-1])
+        errors = errors or _explain_crash(crash, diagnosis.records)
+    return Lead(verdict.started_at, tuple(errors), crash, response)
+
+
+def _add_lead(diagnosis: Diagnosis, lead: Lead) -> Diagnosis:
+    """Returns the diagnosis with the lead, unless that is empty, and with the lead's errors listed first."""
+    if lead == Lead(lead.started_at):
+        return diagnosis
+    identify = attrgetter("container", "message", "frame")
+    quoted = set(map(identify, lead.errors))
+    others = [error for error in diagnosis.errors if identify(error) not in quoted]
+    return dataclasses.replace(diagnosis, errors=[*lead.errors, *others], lead=lead)
 
 
 def _is_about_lost_writes(verdict: VerdictDocument) -> bool:

@@ -1,7 +1,7 @@
 """Finds the errors that containers logged more often since the first fault than before it, and ranks them."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -49,6 +49,11 @@ class ErrorTimeline(NamedTuple):
         """The time from which errors count: the first fault's onset, or else the load's start."""
         return self.load_ns if self.fault_ns is None else self.fault_ns
 
+    @property
+    def baseline(self) -> Window:
+        """The time under load before the onset."""
+        return Window(self.load_ns, self.onset_ns)
+
 
 def find_new_errors(
     records: Sequence[LogRecord], timeline: ErrorTimeline, targets: set[str]
@@ -62,39 +67,62 @@ def find_new_errors(
     target_workloads = {_get_workload(record) for record in records if record.log.pod in targets}
     logs = {id(record.log): record.log for record in records}
     cuts = {key: _list_cuts(log) for key, log in logs.items()}
-    baseline = Window(timeline.load_ns, timeline.onset_ns)
     ranked: list[tuple[tuple[bool, bool, float, int], LoggedError]] = []
     for occurrences in _group_errors(records):
         earlier = [record for record in occurrences if record.time_ns < timeline.onset_ns]
         later = occurrences[len(earlier) :]
         if not later:
             continue
-        usual_count = 0.0
-        if earlier and not _were_startup_errors(earlier, later, timeline):
-            count = sum(record.time_ns >= timeline.load_ns for record in earlier) or len(earlier)
-            since = Window(timeline.onset_ns, later[-1].time_ns)
-            before_ns = _measure_uncut_ns(baseline, cuts[id(earlier[-1].log)])
-            usual_count = count * max(1, _measure_uncut_ns(since, cuts[id(later[0].log)]) / before_ns)
+        usual_count = _estimate_usual_count(earlier, later, timeline, cuts)
         if len(later) <= MIN_RISE * usual_count:
             continue
-        timing: Timing = "withLoad" if timeline.fault_ns is None else "withFault"
         first = later[0]
         # A database that was killed or cut off is expected to complain.
         is_expected = _get_workload(first) in target_workloads and first.message.severity <= Severity.ERROR
-        if timeline.settled_ns is not None and later[-1].time_ns >= timeline.settled_ns:
-            timing = "persists"
-        elif is_expected:
-            timing = "inTarget"
         was_harmless = later[-1].time_ns < timeline.harmful_fault_ns
         rise = (len(later) - usual_count) * 2**first.message.severity
-        is_new = not usual_count and not any(cut.overlap_ns(baseline) for cut in cuts[id(first.log)])
-        # An old error about one host and a new one about another share a template.
-        known = {record.message.text for record in earlier}
-        example = next((record for record in later if record.message.text not in known), first)
-        error = _summarize(later, example, timing, is_new=is_new)
+        is_new = not usual_count and not any(cut.overlap_ns(timeline.baseline) for cut in cuts[id(first.log)])
+        timing = _classify_timing(later[-1], timeline, is_expected=is_expected)
+        error = _summarize(later, _pick_example(earlier, later), timing, is_new=is_new)
         ranked.append(((was_harmless, is_expected, -rise, first.time_ns), error))
     ranked.sort(key=lambda candidate: candidate[0])
     return [error for _, error in ranked[:MAX_ERRORS]]
+
+
+def _estimate_usual_count(
+    earlier: Sequence[LogRecord],
+    later: Sequence[LogRecord],
+    timeline: ErrorTimeline,
+    cuts: Mapping[int, Sequence[Window]],
+) -> float:
+    """Returns how often an error would have occurred since the onset at its earlier rate.
+
+    `cuts` has the dropped stretches of each log, by the log's `id`.
+    """
+    if not earlier or _were_startup_errors(earlier, later, timeline):
+        return 0.0
+    count = sum(record.time_ns >= timeline.load_ns for record in earlier) or len(earlier)
+    before_ns = _measure_uncut_ns(timeline.baseline, cuts[id(earlier[-1].log)])
+    since_ns = _measure_uncut_ns(Window(timeline.onset_ns, later[-1].time_ns), cuts[id(later[0].log)])
+    return count * max(1, since_ns / before_ns)
+
+
+def _classify_timing(last: LogRecord, timeline: ErrorTimeline, *, is_expected: bool) -> Timing:
+    """Returns how an error relates to the faults, given its last occurrence."""
+    if timeline.settled_ns is not None and last.time_ns >= timeline.settled_ns:
+        return "persists"
+    if is_expected:
+        return "inTarget"
+    return "withLoad" if timeline.fault_ns is None else "withFault"
+
+
+def _pick_example(earlier: Sequence[LogRecord], later: Sequence[LogRecord]) -> LogRecord:
+    """Returns the occurrence to quote, with a new text if there is one.
+
+    An old error about one host and a new one about another share a template.
+    """
+    known = {record.message.text for record in earlier}
+    return next((record for record in later if record.message.text not in known), later[0])
 
 
 def count_lasting_errors(logs: Sequence[ContainerLog], aftermath: Aftermath) -> dict[str, int]:

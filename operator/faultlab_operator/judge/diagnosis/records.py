@@ -112,12 +112,20 @@ def _is_continuation(record: Sequence[str], line: str, following: Sequence[str])
     """
     if line.endswith(PYTHON_HEADER) and not line.lstrip().startswith("|"):
         return any(previous.startswith(_CHAIN) for previous in record[-2:]) or _announces_trace(record)
-    if not line or line[0] in " \t" or line.startswith(_CONTINUATIONS) or _POSTGRES_DETAIL.search(line):
+    if _looks_like_continuation(line) or RUST_PANIC.match(record[-1]):
         return True
-    if _NUMBERED_FRAME.match(line) or RUST_PANIC.match(record[-1]):
+    return not has_log_prefix(line) and _lies_within_trace(record, line, following)
+
+
+def _looks_like_continuation(line: str) -> bool:
+    """Returns whether the line cannot begin an entry: it is empty, indented, or a known part of a trace."""
+    if not line or line.startswith((" ", "\t", *_CONTINUATIONS)):
         return True
-    if has_log_prefix(line):
-        return False
+    return bool(_POSTGRES_DETAIL.search(line) or _NUMBERED_FRAME.match(line))
+
+
+def _lies_within_trace(record: Sequence[str], line: str, following: Sequence[str]) -> bool:
+    """Returns whether the lines around an unmarked line show that it belongs to the record's stack trace."""
     if _leads_to_frame(following):
         if EXCEPTION_HEADER.match(line):
             return _announces_trace(record)

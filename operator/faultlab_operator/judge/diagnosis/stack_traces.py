@@ -115,26 +115,33 @@ def _parse_at_frames(lines: Sequence[str]) -> StackTrace | None:
             needs_frame = True
         elif text.startswith("---> "):
             exception = text.removeprefix("---> ")
-        elif match := _JVM_FRAME.match(line):
+        elif located := _parse_at_frame(line):
             has_stack = True
-            if needs_frame and not _JVM_LIBRARY.match(match[1]):
-                frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2])
-                needs_frame = False
-        elif match := _NODE_FRAME.match(line):
-            has_stack = True
-            if needs_frame and not _is_library(match[2]):
-                frame = Frame(match[2], int(match[3]), match[1] or "")
-                needs_frame = False
-        elif match := _DOTNET_FRAME.match(line):
-            has_stack = True
-            if needs_frame and match[2] and not _is_library(match[2]):
-                frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2])
+            if needs_frame and located.frame:
+                frame = located.frame
                 needs_frame = False
         elif has_stack or EXCEPTION_HEADER.match(exception):
             continue  # The exception's message may have further lines.
         elif line[:1].strip() or EXCEPTION_HEADER.match(line):
             exception = text
     return StackTrace(exception, frame) if has_stack else None
+
+
+def _parse_at_frame(line: str) -> StackTrace | None:
+    """Returns a trace of one JVM, Node.js or .NET frame, or None if the line is no frame.
+
+    The trace's `frame` is None unless it belongs to the application.
+    """
+    frame = None
+    if match := _JVM_FRAME.match(line):
+        if not _JVM_LIBRARY.match(match[1]):
+            frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2])
+    elif match := _NODE_FRAME.match(line):
+        if not _is_library(match[2]):
+            frame = Frame(match[2], int(match[3]), match[1] or "")
+    elif (match := _DOTNET_FRAME.match(line)) and match[2] and not _is_library(match[2]):
+        frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2])
+    return StackTrace("", frame) if match else None
 
 
 def _parse_php(lines: Sequence[str]) -> StackTrace | None:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from statistics import median_high
 from typing import Final
 
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.leaks.declaration import DEFAULT_DRAIN_TIMEOUT
 from faultlab_operator.resources.duration import Duration
@@ -23,7 +24,6 @@ MIN_MEMORY_TOLERANCE_BYTES: Final = 32 * 2**20
 """Allocators often grow once and stay large, and a share of a small level would not allow for that."""
 MIN_COUNT_TOLERANCE: Final = 10
 """The default for file descriptors and threads. Each user adds to it, for one request in flight."""
-_SIZE_UNITS: Final = {"M": 10**6, "Mi": 2**20, "G": 10**9, "Gi": 2**30}
 
 
 @dataclass(frozen=True)
@@ -70,7 +70,7 @@ class UsageComparison:
         try:
             drain_timeout = Duration(entry.drain_timeout) if entry.drain_timeout else DEFAULT_DRAIN_TIMEOUT
             self._tolerances = {
-                Resource.MEMORY: _parse_size(tolerance.memory) if tolerance.memory else None,
+                Resource.MEMORY: int(parse_quantity(tolerance.memory)) if tolerance.memory else None,
                 Resource.FILE_DESCRIPTORS: tolerance.file_descriptors,
                 Resource.THREADS: tolerance.threads,
             }
@@ -144,12 +144,3 @@ class UsageComparison:
         if resource is Resource.MEMORY:
             return max(MIN_MEMORY_TOLERANCE_BYTES, baseline // 4)
         return MIN_COUNT_TOLERANCE + self._users * (1 if resource is Resource.THREADS else 2)
-
-
-def _parse_size(text: str) -> int:
-    """Converts a size such as `64Mi` to bytes. Raises ValueError if the text is not a size."""
-    digits = text.rstrip("MGi")
-    unit = text.removeprefix(digits)
-    if not digits.isdecimal() or unit not in _SIZE_UNITS:
-        raise ValueError(f"{text!r} is not a size such as 64Mi")
-    return int(digits) * _SIZE_UNITS[unit]

@@ -68,18 +68,21 @@ def analyze_contents(
 
     ending, tested = _build_final_state(operations, delivered_ns, final_reads, loss_points)
     durability = judge_final_state(ending._replace(excusable=unknown), final_reads, tested)
-    during_outages = (
-        _count_dequeues_during_outages(operations) if durability.excused and not durability.undecided else 0
-    )
-    if durability.excused > unknown - during_outages:
-        undecided = (
-            f"the queue lacks {format_count(durability.excused, 'acknowledged message')}, "
-            "and nobody can tell "
-            f"whether the {format_count(during_outages, 'dequeue')} that raised an error during an outage "
-            "took any: let the client's `open` connect, or `failed` recognise a refused connection"
-        )
-        durability = durability._replace(undecided=undecided)
+    if durability.excused and not durability.undecided:
+        durability = durability._replace(undecided=_doubt_excuses(operations, durability.excused, unknown))
     return StoreContents(durability, len(delivered_ns), violations, refuted)
+
+
+def _doubt_excuses(operations: Sequence[Operation], excused: int, unknown: int) -> str:
+    """Returns why `unknown` dequeues do not explain the `excused` missing messages, or "" if they do."""
+    during_outages = _count_dequeues_during_outages(operations)
+    if excused <= unknown - during_outages:
+        return ""
+    return (
+        f"the queue lacks {format_count(excused, 'acknowledged message')}, and nobody can tell "
+        f"whether the {format_count(during_outages, 'dequeue')} that raised an error during an outage "
+        "took any: let the client's `open` connect, or `failed` recognise a refused connection"
+    )
 
 
 def _count_dequeues_during_outages(operations: Iterable[Operation]) -> int:

@@ -164,34 +164,46 @@ def _build_final_state(
     }
     if final_reads is None or not last:
         return FinalState(len(scan.acknowledged), ()), Intervals()
-    final = list(chain.from_iterable(scan.final_reads_by_member.values()))
+    final = chain.from_iterable(scan.final_reads_by_member.values())
     # Not only the last reads: a member may pass each read on to another replica.
     late = [read for read in final if read.start >= from_ns]
     surviving = _union(map(_get_read_values, late)) & scan.acknowledged
     disputed = _union(surviving - values for values in last.values())
-    earlier = [read for read in final if read.start < from_ns]
-    # A store that has only just begun to respond is compared with its first responses.
-    earlier = earlier or [reads[0] for reads in scan.final_reads_by_member.values() if len(reads) > 1]
-    is_catching_up = not earlier or bool(surviving - _union(map(_get_read_values, earlier)))
     behind = [member for member, values in last.items() if surviving - values]
     skipped: dict[str, list[Operation]] = {}
     for member in behind:
         reads = scan.final_reads_by_member[member]
-        if not has_stopped_changing(_find_last_change_ns(reads), reads[-1].start, final_reads):
-            continue
-        latest_ns = _find_latest_kept_ns(operations, scan.acknowledged - last[member])
-        lacking = _find_adds(operations, surviving - last[member], scan.spans).values()
-        if writes := [write for write in lacking if get_end_ns(write) < latest_ns]:
-            skipped[str(member)] = writes
+        if has_stopped_changing(_find_last_change_ns(reads), reads[-1].start, final_reads) and (
+            adds := _find_skipped_adds(operations, scan, surviving, last[member])
+        ):
+            skipped[str(member)] = adds
     ending = FinalState(
         len(scan.acknowledged),
         last.keys(),
         disputed=len(disputed),
-        is_catching_up=is_catching_up,
+        is_catching_up=_is_catching_up(scan, surviving, from_ns),
         behind=[str(member) for member in behind],
         skipped=skipped,
     )
     return ending, scan.acknowledged - surviving
+
+
+def _is_catching_up(scan: _Scan, surviving: Intervals, from_ns: float) -> bool:
+    """Returns whether the final reads since `from_ns` show values that the earlier final reads lacked."""
+    by_member = scan.final_reads_by_member.values()
+    earlier = [read for read in chain.from_iterable(by_member) if read.start < from_ns]
+    # A store that has only just begun to respond is compared with its first responses.
+    earlier = earlier or [reads[0] for reads in by_member if len(reads) > 1]
+    return not earlier or bool(surviving - _union(map(_get_read_values, earlier)))
+
+
+def _find_skipped_adds(
+    operations: Sequence[Operation], scan: _Scan, surviving: Intervals, held: Intervals
+) -> list[Operation]:
+    """Returns the surviving adds that a member lacks although it holds a later one. `held` are its values."""
+    latest_ns = _find_latest_kept_ns(operations, scan.acknowledged - held)
+    lacking = _find_adds(operations, surviving - held, scan.spans).values()
+    return [add for add in lacking if get_end_ns(add) < latest_ns]
 
 
 def _find_last_change_ns(reads: Sequence[Operation]) -> int:

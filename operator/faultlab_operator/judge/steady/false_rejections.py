@@ -49,39 +49,55 @@ def _check_rejections(_entry: ExpectEntry, findings: CheckContext) -> CheckRecor
     return CheckRecord(name, "fail", checked, 0.0, message, evidence, damage=damage)
 
 
+class _Writes:
+    """The writes so far that explain a rejection: a failed login or create, or a delete."""
+
+    def __init__(self) -> None:
+        self._failed_ns: dict[tuple[int | str, int], int] = {}
+        """When a write last failed, by its user and by the status that this explains."""
+        self._deleted_ns: dict[str, int] = {}
+
+    def add(self, request: JudgedRequest, status: int, *, is_success: bool) -> None:
+        """Records the request if it is a failed write or a delete."""
+        method, _, path = request.endpoint.partition(" ")
+        if method.upper() in _WRITE_METHODS and not is_success:
+            # A write that was itself denied is the same symptom, and explains only a missing object.
+            for explained in (404,) if status in (401, 403) else (401, 403, 404):
+                self._failed_ns[request.user, explained] = request.end_ns
+        if method.upper() == "DELETE":
+            self._deleted_ns[path] = max(request.end_ns, self._deleted_ns.get(path, -1))
+
+    def find_latest_cause_ns(self, request: JudgedRequest, status: int) -> int:
+        """Returns when the latest write ended that explains this status for the request, or else -1."""
+        failed_ns = self._failed_ns.get((request.user, status), -1)
+        path = request.endpoint.partition(" ")[2]
+        return max(failed_ns, self._deleted_ns.get(path, -1)) if status == 404 else failed_ns
+
+
 def _find_false_rejections(requests: RequestClassifier, during: Period) -> dict[int, JudgedRequest]:
     """Returns the rejections between two successes that nothing but a fault explains, by operation index."""
     suspects = {operation.value for operation in requests.operations if _is_rejection(operation)}
     if not suspects:
         return {}
     succeeded_ns: dict[str, int] = {}
-    failed_write_ns: dict[tuple[int | str, int], int] = {}
-    deleted_ns: dict[str, int] = {}
+    writes = _Writes()
     usual_statuses: defaultdict[str, set[int]] = defaultdict(set)
     candidates: list[JudgedRequest] = []
     for request in requests.select(Period.between(0, during.cutoff_ns)):
         operation = request.operation
-        fingerprint = request.operation.value
+        fingerprint = operation.value
         status = get_status_code(operation) or 0
-        method, _, path = request.endpoint.partition(" ")
         is_success = operation.outcome == "ok" and status < 400
         if is_success and fingerprint in suspects:
             succeeded_ns[fingerprint] = operation.start
-        elif _is_rejection(operation) and not _overlaps(request, during.windows, AFTERMATH_NS):
-            usual_statuses[fingerprint].add(status)
-        elif _is_rejection(operation) and operation.outcome != "ok" and _overlaps(request, during.windows):
-            # After a failed login or create, or after a delete, an earlier success no longer proves anything.
-            changed_ns = failed_write_ns.get((request.user, status), -1)
-            if status == 404:
-                changed_ns = max(changed_ns, deleted_ns.get(path, -1))
-            if succeeded_ns.get(fingerprint, -1) > changed_ns:
+        elif _is_rejection(operation):
+            # A success proves the request valid only if no write since then explains the rejection.
+            was_valid = succeeded_ns.get(fingerprint, -1) > writes.find_latest_cause_ns(request, status)
+            if not _overlaps(request, during.windows, AFTERMATH_NS):
+                usual_statuses[fingerprint].add(status)
+            elif was_valid and operation.outcome != "ok" and _overlaps(request, during.windows):
                 candidates.append(request._replace(problem=f"status {status}"))
-        if method.upper() in _WRITE_METHODS and not is_success:
-            # A write that was itself denied is the same symptom, and explains only a missing object.
-            for explained in (404,) if status in (401, 403) else (401, 403, 404):
-                failed_write_ns[request.user, explained] = request.end_ns
-        if method.upper() == "DELETE":
-            deleted_ns[path] = max(request.end_ns, deleted_ns.get(path, -1))
+        writes.add(request, status, is_success=is_success)
     return {
         request.operation.index: request
         for request in candidates

@@ -128,7 +128,11 @@ class Recovery(NamedTuple):
         return is_brief and not self.is_open and self.requests_since > 0
 
     def describe(self) -> str:
-        """Describes the time after the heal in a clause, with what was wrong in it."""
+        """Returns `describe_time` followed by the last symptom, if there was one.
+
+        For example: `the service was back to normal 3 s after the fault ended; until then requests failed or
+        hung`.
+        """
         if not self.symptom or self.has_only_unanswered:
             return self.describe_time()
         return f"{self.describe_time()}{'; until then' if self.is_confirmed else ':'} {self.symptom}"
@@ -198,7 +202,22 @@ def measure_recovery(requests: RequestClassifier, period: Period, baseline: Base
         if baseline.is_slow(request):
             second.slow += 1
             second.last_slow_ns = max(second.last_slow_ns, request.end_ns - window.start_ns)
-    for request in requests.select_pending(period):  # The end of the load cut them off, and not the service.
+    _credit_unservable_requests(seconds, requests, period, baseline)
+    after_ns, symptom = _find_last_symptom(seconds, requests, period, baseline)
+    since = sum(second.total for second in seconds[after_ns // NS_PER_S :])
+    recovery = Recovery(period, after_ns, symptom, since)
+    served_since = sum(second.total - second.failed for second in seconds[back_after_ns // NS_PER_S :])
+    if unanswered and served_since >= MIN_REQUESTS and window.length_ns - back_after_ns >= MIN_HEALTHY_NS:
+        return recovery._replace(unanswered=unanswered, back_after_ns=back_after_ns)
+    return recovery
+
+
+def _credit_unservable_requests(
+    seconds: Sequence[_Second], requests: RequestClassifier, period: Period, baseline: Baseline
+) -> None:
+    """Adds to each second's throughput the requests that the load's end cut off or a busy machine cost."""
+    window = period.windows[0]
+    for request in requests.select_pending(period):
         seconds[(request.operation.start - window.start_ns) // NS_PER_S].served += not request.timeout.is_long
     for index, second in enumerate(seconds):
         start_ns = window.start_ns + index * NS_PER_S
@@ -206,21 +225,20 @@ def measure_recovery(requests: RequestClassifier, period: Period, baseline: Base
         if any(near.total for near in seconds[max(index - 1, 0) : index + 2]):
             lost_s = requests.lost_ns(Window(start_ns, start_ns + NS_PER_S)) / NS_PER_S
             second.served += min(lost_s * baseline.per_second, max(baseline.per_second - second.served, 0))
+
+
+def _find_last_symptom(
+    seconds: Sequence[_Second], requests: RequestClassifier, period: Period, baseline: Baseline
+) -> tuple[int, str]:
+    """Returns when the last symptom ended, in nanoseconds since the heal, and its clause; (0, "") if none."""
     symptoms = list(_find_symptoms(seconds, baseline))
     if baseline.error_rate and any(second.failed for second in seconds):
         symptoms += _find_endpoint_symptoms(requests, period, baseline)
     after_ns, symptom = max(symptoms, default=(0, ""))
-    if (
-        low_until_ns := _find_low_throughput_end_ns(seconds, after_ns, window.length_ns, baseline)
-    ) is not None:
-        after_ns = low_until_ns
-        symptom = "fewer requests were served than before"
-    since = sum(second.total for second in seconds[after_ns // NS_PER_S :])
-    recovery = Recovery(period, after_ns, symptom, since)
-    served_since = sum(second.total - second.failed for second in seconds[back_after_ns // NS_PER_S :])
-    if unanswered and served_since >= MIN_REQUESTS and window.length_ns - back_after_ns >= MIN_HEALTHY_NS:
-        return recovery._replace(unanswered=unanswered, back_after_ns=back_after_ns)
-    return recovery
+    low_until_ns = _find_low_throughput_end_ns(seconds, after_ns, period.windows[0].length_ns, baseline)
+    if low_until_ns is not None:
+        return low_until_ns, "fewer requests were served than before"
+    return after_ns, symptom
 
 
 def _find_symptoms(seconds: Sequence[_Second], baseline: Baseline) -> Iterable[tuple[int, str]]:
@@ -268,7 +286,7 @@ def _find_endpoint_symptoms(
 def _find_low_throughput_end_ns(
     seconds: Sequence[_Second], from_ns: int, length_ns: int, baseline: Baseline
 ) -> int | None:
-    """Returns until when throughput stayed low after `from_ns`, or None if it did not."""
+    """Returns when throughput became normal, in ns since the heal; None if it was so from `from_ns` on."""
     served = 0.0
     is_shortest = True
     for index in reversed(range(ceil(from_ns / NS_PER_S), len(seconds))):

@@ -245,27 +245,25 @@ class RequestClassifier:
         hung = late or kind == "timeout"
         if self.ignores_keep_alive_races and operation.error == KEEP_ALIVE_RACE and not hung:
             return JudgedRequest(operation, end_ns, "a keep-alive race", False, False, timeout)
-        # A file that fails an error status in its own words has not accepted it.
-        is_unlisted_error = kind == "rejected" and kind not in self._kinds and (status or 0) >= 400
-        is_error_status = "status" in self._kinds and (kind == "status" or is_unlisted_error)
-        if status is not None and (is_error_status or self._is_listed(str(status))):
-            return JudgedRequest(operation, end_ns, f"status {status}", True, hung, timeout)
-        if kind in self._kinds and kind != "timeout":
-            return JudgedRequest(operation, end_ns, _PROBLEM_BY_KIND[kind], True, hung, timeout)
+        if counted := self._name_counted_error(kind, status):
+            return JudgedRequest(operation, end_ns, counted, True, hung, timeout)
         if hung and "timeout" in self._kinds:
-            return JudgedRequest(
-                operation,
-                end_ns,
-                timeout.problem if late else _PROBLEM_BY_KIND["timeout"],
-                True,
-                hung,
-                timeout,
-            )
+            problem = timeout.problem if late else _PROBLEM_BY_KIND["timeout"]
+            return JudgedRequest(operation, end_ns, problem, True, hung, timeout)
         problem = "" if not kind or status is not None else _PROBLEM_BY_KIND[kind]
         request = JudgedRequest(operation, end_ns, problem, False, hung, timeout)
         if self.counts_unclassified and request.is_uncounted_error:
             return request._replace(problem="unclassified error", failed=True)
         return request
+
+    def _name_counted_error(self, kind: str, status: int | None) -> str:
+        """Returns the problem if `failures` counts this status or kind, apart from timeouts; otherwise ""."""
+        # A file that fails an error status in its own words has not accepted it.
+        is_unlisted_error = kind == "rejected" and kind not in self._kinds and (status or 0) >= 400
+        is_error_status = "status" in self._kinds and (kind == "status" or is_unlisted_error)
+        if status is not None and (is_error_status or self._is_listed(str(status))):
+            return f"status {status}"
+        return _PROBLEM_BY_KIND[kind] if kind in self._kinds and kind != "timeout" else ""
 
 
 _PROBLEM_BY_KIND: Final = {

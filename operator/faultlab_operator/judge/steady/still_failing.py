@@ -96,9 +96,12 @@ class _Outage:
             self._ends_ns[failed.route] = max(self._ends_ns[failed.route], end_ns)
 
     def get_excused_until_ns(self, route: str) -> int:
-        """Returns until when the route may fail: as long as other routes do, if their outage ends.
+        """Returns the time from which a failure of this route is held against it.
 
-        The time is never before the end of the grace period.
+        While other routes still fail too, the whole service is recovering, and this route is not singled out.
+        So the time is the end of the other routes' outage, or of the grace period if that is later. If the
+        outage lasts until shortly before the period's end, the service did not recover, and only the grace
+        period excuses a failure.
         """
         grace_end_ns = self._window.start_ns + GRACE_PERIOD_NS
         if self._end_ns - OUTAGE_GAP_NS > self._window.end_ns - MIN_HEALTHY_NS:
