@@ -19,8 +19,8 @@ from typing import Any
 from rich.console import Console
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
+from faultlab_cli.alternatives.variants import apply_settings
 from faultlab_cli.cluster.kube import Kube, build_pod_proxy_path, connect
-from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.run import run_scenario
 from faultlab_cli.runs.scenario_file import load_scenario
 from faultlab_cli.world import lab

@@ -1,12 +1,12 @@
 """Makes the documents that players show: from a lesson alone, with one run, and with two."""
 
 import shlex
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 import msgspec
 
-from faultlab_course import catalogue, conditions, facts, texts
+from faultlab_course import catalogue, conditions, facts, sandbox, texts
 from faultlab_course.documents import (
     Contents,
     Control,
@@ -19,12 +19,14 @@ from faultlab_course.documents import (
     Section,
     SideBySide,
     Source,
+    Suggestion,
 )
-from faultlab_course.ending import build_suggestions
 from faultlab_course.errors import MissingFact
-from faultlab_course.lesson import Answer, Expectation, Lesson, Passage, Setting
+from faultlab_course.exercises.exercise import load_definitions
+from faultlab_course.lesson import Answer, Ending, Expectation, Lesson, Passage, Setting
 from faultlab_course.outline import load_outline
 from faultlab_course.run import Run, Value, format_setting_value
+from faultlab_course.sandbox.challenges import get_challenge
 
 NOT_MEASURED: Final = "not measured"
 _NO_ANSWER_FITS: Final = (
@@ -293,3 +295,53 @@ def _build_entry(lesson: Lesson) -> Entry:
 def _get_source(lesson: Lesson) -> Source:
     """Returns `simulated` if the lesson has a simulation, and otherwise `recorded`."""
     return "recorded" if lesson.simulated is None else "simulated"
+
+
+def build_suggestions(ending: Ending) -> Iterator[Suggestion]:
+    """Yields a suggestion for each field of the ending that is set. The ending must have been validated."""
+    if ending.task:
+        yield Suggestion(
+            kind="task",
+            heading="Work it out",
+            text=" ".join(ending.task.split()),
+            target="",
+            answer=" ".join(ending.answer.split()),
+        )
+    if ending.exercise:
+        yield Suggestion(
+            kind="exercise",
+            heading="Write the code",
+            text=f"The exercise “{load_definitions()[ending.exercise].title}”"
+            " tests your code in a simulation.",
+            target=ending.exercise,
+            command=f"faultlab exercise {ending.exercise}",
+        )
+    if ending.sandbox:
+        yield Suggestion(
+            kind="sandbox",
+            heading="Cause the faults yourself",
+            text=" ".join(ending.sandbox_task.split()) or _make_default_sandbox_task(ending.sandbox),
+            target=sandbox.link(ending.sandbox),
+        )
+    if ending.scenario:
+        yield Suggestion(
+            kind="scenario",
+            heading="Run it on real processes",
+            text="This scenario tests the same idea under load, and writes a report. It needs Linux.",
+            target=ending.scenario,
+            command=f"faultlab run {ending.scenario}",
+        )
+    if reading := ending.reading:
+        yield Suggestion(
+            kind="reading",
+            heading="Read more",
+            text=f"{reading.author}: {reading.title}, {reading.section}",
+            target=reading.url,
+        )
+
+
+def _make_default_sandbox_task(start: sandbox.Start) -> str:
+    """Returns a sentence that suggests the sandbox's challenge, or introduces the sandbox if it has none."""
+    if start.challenge:
+        return f"Try the challenge “{get_challenge(start.challenge, start.system).title}”."
+    return "In the sandbox, you decide which servers crash and which messages arrive."

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from faultlab_course import calls, catalogue
-from faultlab_course.ending import build_suggestions
+from faultlab_course.play import build_suggestions
 from faultlab_course.sandbox import contents as sandbox
 
 HERE = Path(__file__).resolve().parent

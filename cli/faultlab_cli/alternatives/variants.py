@@ -13,10 +13,10 @@ from rich.console import Console
 from faultlab_cli.alternatives.expectations import rewrite_expectations
 from faultlab_cli.bundled.library import SCENARIOS, SUFFIXES
 from faultlab_cli.errors import CliError
-from faultlab_cli.files.manifest_files import Manifest, read_file
-from faultlab_cli.runs.overrides import apply_settings
+from faultlab_cli.files.manifest_files import SCENARIO_FIELDS, Document, Manifest, check_fields, read_file
 from faultlab_cli.runs.scenario_file import load_series
-from faultlab_operator.overrides import Document, get_list_entries
+from faultlab_kube.errors import InputError
+from faultlab_operator.overrides import apply_overrides, get_list_entries
 
 AS_WRITTEN: Final = "As written"
 
@@ -256,3 +256,13 @@ def _can_fit_in_invocation(argument_lists: Sequence[Sequence[str]]) -> bool:
         len(argument) <= MAX_ARGUMENT_LENGTH and argument == argument.encode(errors="replace").decode()
         for argument in chain.from_iterable(argument_lists)
     )
+
+
+def apply_settings(scenario: Document, settings: Sequence[str]) -> Document:
+    """Returns the scenario with each `FIELD=VALUE` applied. Raises CliError if one does not fit."""
+    try:
+        return apply_overrides(
+            scenario, settings, lambda varied, source: check_fields(varied, SCENARIO_FIELDS, source)
+        )
+    except InputError as error:
+        raise CliError(str(error)) from error

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from faultlab.contract.run import CheckRecord, OperationCounts, VerdictDocument
-from faultlab_cli.runs.overrides import apply_settings
+from faultlab_cli.alternatives.variants import apply_settings
 from faultlab_pytest.errors import FaultlabError
 from faultlab_pytest.lab import Lab, RunTarget, _format_settings
 from faultlab_pytest.result import Result

@@ -10,7 +10,7 @@ server, Redlock is the simple lock of the same page. `Redlock.acquire` follows i
 4. The lock is then valid for the lease, minus the time that has passed, minus an allowance for clock drift.
 5. Otherwise, release the key on all servers, even on those that did not seem to set it.
 
-After a failed attempt, the client waits for a random delay (`retry_delay.py`) and starts again.
+After a failed attempt, the client waits for a random delay (`delay_range_s`) and starts again.
 
 Redlock's safety rests on clocks: a server whose clock jumps forgets a lock that is still held, and a holder
 that is paused does not notice that its lease has run out. There is no fencing token, since the secret is a
@@ -30,7 +30,6 @@ from typing import Any, Final, Self
 from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, Lost
 from faultlab.locks.redlock_diagnostics import Diagnostics
 from faultlab.locks.redlock_variants import RecentlyStarted, Variants
-from faultlab.locks.retry_delay import delay_range_s
 from faultlab.locks.servers import NoAnswer, Refused, Servers, is_success
 
 # These scripts compare and act atomically, so they never touch a later holder's lock.
@@ -44,6 +43,16 @@ MAX_CLOCK_DRIFT: Final = 0.01
 """How much faster than this machine's clock a server's clock may run, as a fraction."""
 EXPIRY_PRECISION_S: Final = 0.002
 """The allowance for the limited precision with which Redis expires keys."""
+MIN_DELAY_S: Final = 0.01
+BASE_LIMIT_S: Final = 0.1
+"""The longest delay while attempts are quick."""
+MAX_DELAY_S: Final = 1.0
+"""The longest delay of all. A longer one is unfair to the clients whose attempt happened to be slow."""
+ATTEMPTS_PER_LIMIT: Final = 100
+"""The limit grows to the time of this many attempts. Of 200 clients, about four are then trying at once."""
+MAX_SHARE_OF_WAIT: Final = 0.1
+"""The limit grows to at most this share of the caller's wait. A busy machine makes attempts slow too, and a
+caller in a hurry must not miss its chance for that."""
 
 
 @dataclass
@@ -224,3 +233,18 @@ def _compute_validity_s(lease_s: float) -> float:
 def _to_ms(seconds: float) -> int:
     """Converts seconds to whole milliseconds, at least 1."""
     return max(1, round(seconds * 1000))
+
+
+def delay_range_s(attempt_s: float, wait_s: float, left_s: float) -> tuple[float, float]:
+    """Returns the minimum and maximum of the next delay, after an attempt that took `attempt_s`.
+
+    The delay is random, so that clients that split the servers' votes do not collide again. It must also be
+    much longer than an attempt, or attempts overlap and each takes a few servers from the others. More
+    clients make the attempts slower, so the delay grows with the last attempt's time. Exponential backoff
+    would also grow while the lock is merely held, and the client that has waited longest would try least.
+
+    The caller waits `wait_s` in total, of which `left_s` remain. The maximum exceeds `left_s` only if that is
+    less than `BASE_LIMIT_S`, so a long delay never ends the wait early.
+    """
+    limit_s = min(ATTEMPTS_PER_LIMIT * attempt_s, MAX_DELAY_S, MAX_SHARE_OF_WAIT * wait_s, left_s)
+    return MIN_DELAY_S, max(limit_s, BASE_LIMIT_S)

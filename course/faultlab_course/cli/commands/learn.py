@@ -80,9 +80,9 @@ def learn(
     try:
         if web:
             fragment = _make_fragment(lesson, _parse_settings(settings or []), seed) if lesson else ""
-            from faultlab_course.cli.learn import web_launcher
+            from faultlab_course.cli.learn import web_server
 
-            web_launcher.serve(fragment, port, open_browser=not no_open)
+            web_server.serve(fragment, port, open_browser=not no_open)
         elif lesson is not None and _is_topic(lesson):
             _search(lesson, has_options=bool(settings or seed is not None or live))
         elif lesson is not None:

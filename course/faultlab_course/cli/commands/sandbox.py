@@ -48,9 +48,9 @@ def sandbox(
     Serves it on localhost until Ctrl-C. It works on any operating system, and downloads nothing.
     """
     fragment = _find_fragment(start)
-    from faultlab_course.cli.learn import web_launcher
+    from faultlab_course.cli.learn import web_server
 
-    web_launcher.serve(fragment, port, open_browser=not no_open)
+    web_server.serve(fragment, port, open_browser=not no_open)
 
 
 def _find_fragment(start: str) -> str:

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner
 
+from faultlab_cli.alternatives.variants import apply_settings
 from faultlab_cli.cluster.kube import Resource
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.manifest_files import read_manifests
 from faultlab_cli.main import app
-from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_series
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from rich.console import Console
 
+from faultlab_cli.alternatives.variants import apply_settings
 from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.comparison import compare, find_earlier_run
-from faultlab_cli.runs.overrides import apply_settings
 from faultlab_cli.runs.scenario_file import load_scenario
 from faultlab_operator.overrides import SCENARIO_FIELDS
 from faultlab_operator.scenario.resource import ScenarioSpec

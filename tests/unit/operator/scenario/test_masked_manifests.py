@@ -11,10 +11,10 @@ from rich.console import Console
 from faultlab.contract.locustfile.files import Files, pack
 from faultlab.masking.manifests import describe_placeholder_problem, mask_manifest, omit_data_files
 from faultlab.masking.masker import PLACEHOLDER
+from faultlab_cli.alternatives.variants import apply_settings
 from faultlab_cli.errors import CliError
 from faultlab_cli.running.runner import RunTarget, open_world
 from faultlab_cli.runs.locustfile import with_locustfile
-from faultlab_cli.runs.overrides import apply_settings
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.report.side_by_side import build_setting_rows
 

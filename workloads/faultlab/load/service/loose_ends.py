@@ -4,16 +4,22 @@
 before the listener began, such as a monitor, are no part of the audit.
 """
 
+import ast
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import cache
 from types import CodeType, FrameType, TracebackType
 from typing import Any, Final, NamedTuple
 
 import gevent
 
-from faultlab.load.service.assertions import find_assertion_start, find_failed_assertion, may_assert
+from faultlab.load.service.assertions import (
+    find_assertion_start,
+    find_failed_assertion,
+    may_assert,
+    parse_nodes,
+)
 from faultlab.load.service.errors import UserCode
-from faultlab.load.service.loops import classify_enclosing_loops
 
 MAX_FAILURES: Final = 20
 """The number of latest failures that are kept for each assertion."""
@@ -172,3 +178,28 @@ def _find_catching_module(error: BaseException) -> str:
     """Returns the module that caught the error last, with a dot at its end. A traceback begins there."""
     traceback = error.__traceback__
     return f"{traceback.tb_frame.f_globals.get('__name__')}." if traceback else ""
+
+
+@cache
+def classify_enclosing_loops(file: str, line: int) -> tuple[bool, ...]:
+    """Returns, for each loop around this line, whether it can end because an attempt has succeeded."""
+    are_retries: list[bool] = []
+    for node in parse_nodes(file):
+        if not isinstance(node, ast.While | ast.For | ast.ListComp | ast.SetComp | ast.DictComp):
+            continue
+        if node.lineno <= line <= (node.end_lineno or node.lineno):
+            are_retries.append(
+                isinstance(node, ast.While) or (isinstance(node, ast.For) and _ends_early(node))
+            )
+    return tuple(are_retries)
+
+
+def _ends_early(loop: ast.For) -> bool:
+    """Returns whether a `for` loop has a `break` or `return`, or is a retry library's loop of attempts."""
+    for node in ast.walk(loop):
+        if isinstance(node, ast.Break | ast.Return):
+            return True
+        # `for attempt in Retrying(): with attempt:`, as tenacity and stamina have it.
+        if isinstance(node, ast.withitem) and ast.unparse(node.context_expr) == ast.unparse(loop.target):
+            return True
+    return False
