@@ -3,13 +3,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.controllers.runtime import Key, Source, map_to_self
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 ROOT_CA = "kube-root-ca.crt"
 _ROOT_CA_ANNOTATIONS = {
     "kubernetes.io/description": "Contains a CA bundle that can be used to verify the kube-apiserver when "

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from faultlab_embedded.controllers import adoption, pods, revisions
 from faultlab_embedded.controllers.runtime import Key, Source, list_owned, map_to_self
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 RESOURCE = "daemonsets.apps"
 _MIN_READY_CHECK_S = 1.0
 

@@ -16,12 +16,12 @@ from faultlab_embedded.controllers.runtime import (
     list_owned,
     map_to_self,
 )
+from faultlab_embedded.kinds.conditions import get_conditions
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_annotations, get_status
+from faultlab_kube.objects import Object, get_annotations, get_status
 
-Object = Mapping[str, Any]
 RESOURCE = "deployments.apps"
 HASH_LABEL = "pod-template-hash"
 _DESIRED_REPLICAS_ANNOTATION = "deployment.kubernetes.io/desired-replicas"
@@ -292,7 +292,7 @@ def _has_progressed(before: Object, counts: Mapping[str, int]) -> bool:
 def _build_conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Object]) -> list[dict[str, Any]]:
     """Returns the conditions Available and Progressing. `new` has the template's ReplicaSet, if any."""
     status = get_status(obj)
-    before = {condition["type"]: condition for condition in status.get("conditions") or ()}
+    before = get_conditions(obj)
     last = before.get("Progressing", {})
     subject = (
         f'ReplicaSet "{new[0]["metadata"]["name"]}"' if new else f'Deployment "{obj["metadata"]["name"]}"'

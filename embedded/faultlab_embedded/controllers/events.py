@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
-from typing import Any
 
 from faultlab_embedded.schema.times import format_time
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 LIFETIME = timedelta(hours=1)
 MAX_EVENTS = 5000
 _SWEEP_INTERVAL_S = 30.0

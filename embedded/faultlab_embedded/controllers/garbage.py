@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
 from faultlab_embedded.controllers.runtime import Key, Source
+from faultlab_embedded.store.deletion import FOREGROUND, ORPHAN
 from faultlab_embedded.store.errors import NotFound
 from faultlab_embedded.store.registry import Registry
-
-Object = Mapping[str, Any]
-FOREGROUND = "foregroundDeletion"
-ORPHAN = "orphan"
+from faultlab_kube.objects import Object
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.job_pods import JobTally, count_restarts, waits_for_termination
 from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of, list_owned, map_to_self
+from faultlab_embedded.kinds.conditions import get_conditions
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_status
+from faultlab_kube.objects import Object, get_status
 
-Object = Mapping[str, Any]
 RESOURCE = "jobs.batch"
 _FIRST_BACKOFF_S = 10.0
 _MAX_BACKOFF_S = 360.0
@@ -153,7 +153,7 @@ class JobReconciler:
 
     def _update_conditions(self, obj: Object, outcome: _JobOutcome | None) -> list[Object]:
         """Returns the Job's updated conditions, and records each change as an Event."""
-        conditions = {condition["type"]: condition for condition in get_status(obj).get("conditions") or ()}
+        conditions = get_conditions(obj)
         suspended = bool(obj["spec"].get("suspend"))
         if outcome:
             kind, reason, message = outcome

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
 
 from faultlab_embedded.controllers import pods
-from faultlab_kube.objects import get_status
-
-Object = Mapping[str, Any]
+from faultlab_embedded.kinds.podspec import list_container_statuses
+from faultlab_kube.objects import Object, get_status
 
 
 @dataclass(slots=True)
@@ -104,7 +102,7 @@ def match_failure_policy(policy: Object, pod: Object) -> tuple[str, str]:
 
 def count_restarts(pod: Object) -> int:
     """Returns the total restart count of the pod's containers."""
-    return sum(status.get("restartCount", 0) for status in _get_container_statuses(pod))
+    return sum(status.get("restartCount", 0) for status in list_container_statuses(pod))
 
 
 def _match_exit_codes(requirement: Object | None, pod: Object) -> str:
@@ -129,15 +127,9 @@ def _match_conditions(rule: Object, pod: Object) -> str:
     return ""
 
 
-def _get_container_statuses(pod: Object) -> list[Object]:
-    """Returns the statuses of the pod's containers, followed by those of its init containers."""
-    status = get_status(pod)
-    return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
-
-
 def _list_terminations(pod: Object) -> list[tuple[str, Object]]:
     """Returns the (name, terminated state) of each terminated container."""
-    states = [(status["name"], status.get("state") or {}) for status in _get_container_statuses(pod)]
+    states = [(status["name"], status.get("state") or {}) for status in list_container_statuses(pod)]
     return [(name, state["terminated"]) for name, state in states if "terminated" in state]
 
 

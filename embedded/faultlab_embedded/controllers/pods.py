@@ -11,9 +11,7 @@ from typing import Any
 from faultlab_embedded.controllers.runtime import build_owner_reference
 from faultlab_embedded.kinds.conditions import get_condition, has_condition
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_status
-
-Object = Mapping[str, Any]
+from faultlab_kube.objects import Object, get_status
 
 
 def is_terminating(pod: Object) -> bool:
@@ -52,9 +50,9 @@ def is_active(pod: Object) -> bool:
     return not is_finished(pod) and not is_terminating(pod)
 
 
-def hash_template(template: Object, salt: int = 0) -> str:
-    """Returns a 10-character hash of a pod template. `salt` separates two templates that collide."""
-    text = json.dumps(template, sort_keys=True, separators=(",", ":")) + (str(salt) if salt else "")
+def hash_template(template: Object) -> str:
+    """Returns a 10-character hash of a pod template."""
+    text = json.dumps(template, sort_keys=True, separators=(",", ":"))
     digest = hashlib.sha256(text.encode()).hexdigest()
     alphabet = "bcdfghjklmnpqrstvwxz2456789"  # as Kubernetes: no vowels, no accidental words
     return "".join(alphabet[int(digest[i : i + 2], 16) % len(alphabet)] for i in range(0, 20, 2))

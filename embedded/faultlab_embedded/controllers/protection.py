@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
 from faultlab_embedded.controllers.runtime import Key, Source, map_to_self
 from faultlab_embedded.kinds.core import CLAIM_PROTECTION
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 RESOURCE = "persistentvolumeclaims"
 
 

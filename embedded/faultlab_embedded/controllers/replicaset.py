@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods
@@ -10,9 +9,8 @@ from faultlab_embedded.controllers.runtime import Source, list_owned, map_to_sel
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_labels
+from faultlab_kube.objects import Object, get_labels
 
-Object = Mapping[str, Any]
 RESOURCE = "replicasets.apps"
 _MIN_READY_CHECK_S = 1.0
 

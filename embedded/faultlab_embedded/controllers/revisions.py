@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from faultlab_embedded.controllers.pods import hash_template
 from faultlab_embedded.controllers.runtime import build_owner_reference, list_owned
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_labels
+from faultlab_kube.objects import Object, get_labels
 
-Object = Mapping[str, Any]
 RESOURCE = "controllerrevisions.apps"
 HASH_LABEL = "controller-revision-hash"
 _STATEFUL_SET_HASH_LABEL = "controller.kubernetes.io/hash"

@@ -10,14 +10,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, Protocol
 
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 Key = tuple[str, str]
 """Namespace (empty for cluster-scoped objects) and name."""
 
@@ -122,7 +122,7 @@ class Controller:
 
     async def _follow(self, source: Source) -> None:
         """Watches the source's resource forever, and enqueues the keys that each event maps to."""
-        async for event, obj in self._registry.watch_forever(source.resource):
+        async for event, obj in self._registry.watch(source.resource):
             for key in source.keys(event, obj):
                 self._queue.add(key)
 

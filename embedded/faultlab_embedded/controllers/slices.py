@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Any
 
 from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.runtime import Key, Source, build_owner_reference, map_to_self
 from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 RESOURCE = "endpointslices.discovery.k8s.io"
 SERVICE_LABEL = "kubernetes.io/service-name"
 

@@ -6,7 +6,6 @@ Owner references implement `persistentVolumeClaimRetentionPolicy`, and garbage c
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,9 +15,8 @@ from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError, Conflict
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_labels, get_status
+from faultlab_kube.objects import Object, get_labels, get_status
 
-Object = Mapping[str, Any]
 RESOURCE = "statefulsets.apps"
 POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name"
 POD_INDEX_LABEL = "apps.kubernetes.io/pod-index"

@@ -1,17 +1,18 @@
 """Reads the conditions in an object's status."""
 
-from collections.abc import Mapping
 from typing import Any
 
-from faultlab_kube.objects import get_status
+from faultlab_kube.objects import Object, get_status
 
-Object = Mapping[str, Any]
+
+def get_conditions(obj: Object) -> dict[str, dict[str, Any]]:
+    """Returns the object's conditions by their types."""
+    return {condition.get("type"): condition for condition in get_status(obj).get("conditions") or ()}
 
 
 def get_condition(obj: Object, kind: str) -> Object:
     """Returns the condition of type `kind`, or an empty mapping if the object has none."""
-    conditions = get_status(obj).get("conditions") or ()
-    return next((condition for condition in conditions if condition.get("type") == kind), {})
+    return get_conditions(obj).get(kind, {})
 
 
 def has_condition(obj: Object, kind: str) -> bool:

@@ -126,7 +126,7 @@ def _get_immutable_fields(spec: Object, old: Object) -> Object:
 
 def get_qos_class(spec: Object) -> str:
     """Returns a pod spec's QoS class: Guaranteed, Burstable or BestEffort."""
-    containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
+    containers = podspec.list_all_containers(spec)
     resources = [container.get("resources") or {} for container in containers]
     if not any(requirements.get("limits") or requirements.get("requests") for requirements in resources):
         return "BestEffort"

@@ -1,5 +1,7 @@
-"""Defaults of a pod's spec, wherever it appears (Pod, templates). Source: kubernetes
-`pkg/apis/core/v1/defaults.go`."""
+"""Lists the containers of a pod's spec, and fills in its defaults, wherever it appears (Pod, templates).
+
+Source of the defaults: kubernetes `pkg/apis/core/v1/defaults.go`.
+"""
 
 from __future__ import annotations
 
@@ -7,16 +9,28 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab_embedded.store.strategy import Object
+from faultlab_kube.objects import get_status
 
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 FILE_MODE = 0o644
-_VOLUME_TYPES_WITH_MODE = ("configMap", "secret", "projected", "downwardAPI")
+FILE_VOLUME_TYPES = ("configMap", "secret", "projected", "downwardAPI")
 
 
 def is_sidecar(init_container: Mapping[str, Any]) -> bool:
     """Returns whether an init container is a native sidecar, which keeps running beside the others."""
     return init_container.get("restartPolicy") == "Always"
+
+
+def list_all_containers(spec: Mapping[str, Any]) -> list[Object]:
+    """Returns the containers and then the init containers."""
+    return [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
+
+
+def list_container_statuses(pod: Mapping[str, Any]) -> list[Object]:
+    """Returns the statuses of the pod's containers, and then those of its init containers."""
+    status = get_status(pod)
+    return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
 
 
 def list_long_running_containers(spec: Mapping[str, Any]) -> list[Object]:
@@ -96,7 +110,7 @@ def _set_volume_defaults(volume: Object) -> None:
     """Makes a volume without a source an emptyDir, and fills in the defaults of other sources."""
     if set(volume) <= {"name"}:
         volume["emptyDir"] = {}
-    for name in _VOLUME_TYPES_WITH_MODE:
+    for name in FILE_VOLUME_TYPES:
         if name in volume:
             volume[name].setdefault("defaultMode", FILE_MODE)
     if "hostPath" in volume:

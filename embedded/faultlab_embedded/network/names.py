@@ -7,13 +7,13 @@ several addresses has a line for each.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+
+from faultlab_kube.objects import Object
 
 CLUSTER_DOMAIN = "cluster.local"
 HOST_CONF = "multi on\n"
 """/etc/host.conf of pods: glibc returns all addresses of a name."""
 
-Object = Mapping[str, Any]
 HostsLine = tuple[str, tuple[str, ...]]
 """An address and the names it has."""
 

@@ -5,13 +5,12 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Collection, Iterator, Mapping
 from ipaddress import ip_address, ip_network
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from faultlab_embedded.kinds.conditions import has_condition
 from faultlab_embedded.kinds.podspec import resolve_service_port
-from faultlab_kube.objects import get_labels
+from faultlab_kube.objects import Object, get_labels
 
-Object = Mapping[str, Any]
 Key = tuple[str, str]
 """A Service's namespace and name."""
 

@@ -18,6 +18,7 @@ from faultlab_embedded.images.cache import lock_in_use
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.images.versions import get_tag
+from faultlab_embedded.kinds.conditions import get_condition
 from faultlab_embedded.kinds.podspec import is_sidecar
 from faultlab_embedded.node import logs
 from faultlab_embedded.node.attachment import Attachment, OutputBroadcaster
@@ -32,8 +33,8 @@ from faultlab_embedded.node.status import IMAGE_SUBSTITUTED, ContainerState, bui
 from faultlab_embedded.node.storage.image_files import copy_contents
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_kube.labels import REPLACEABLE_TAG
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 _RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
 _PULL_RETRY_DELAYS_S = (2.0, 5.0, 10.0, 20.0, 60.0)
 _MAX_MESSAGE_BYTES = 4096
@@ -132,9 +133,8 @@ class ContainerRunner:
         """
         if not previous.get("containerID"):
             return
-        for condition in self._pod_context.pod["status"].get("conditions") or ():
-            if condition["type"] == IMAGE_SUBSTITUTED:
-                self._resumed_substitution = previous.get("image", "")
+        if get_condition(self._pod_context.pod, IMAGE_SUBSTITUTED):
+            self._resumed_substitution = previous.get("image", "")
         terminated = (previous.get("state") or {}).get("terminated") or {
             "exitCode": 137,
             "reason": "ContainerStatusUnknown",

@@ -7,12 +7,11 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from faultlab_embedded.network import names
 from faultlab_embedded.network.services import get_key
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 _DEBOUNCE_S = 0.005
 
 

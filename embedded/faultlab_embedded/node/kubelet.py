@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
 from datetime import datetime
 from functools import partial
 from typing import Any
 
+from faultlab_embedded.kinds.podspec import list_container_statuses
 from faultlab_embedded.node import logs
 from faultlab_embedded.node.container import ContainerRunner
 from faultlab_embedded.node.context import NodeContext
@@ -26,9 +27,8 @@ from faultlab_embedded.store.errors import BadRequest, InternalError, ServiceUna
 from faultlab_embedded.store.log import Record
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.tasks import start_task
-from faultlab_kube.objects import get_phase, get_status
+from faultlab_kube.objects import Object, get_phase
 
-Object = Mapping[str, Any]
 Handler = Callable[[str, Object], Awaitable[None] | None]
 _FINAL_PHASES = ("Succeeded", "Failed")
 _FORCED_GRACE_S = 2.0
@@ -36,7 +36,7 @@ _FORCED_GRACE_S = 2.0
 
 async def watch_with(registry: Registry, resource: str, handler: Handler) -> None:
     """Passes every watch event of a resource to `handler`, until cancelled."""
-    async for event, obj in registry.watch_forever(resource):
+    async for event, obj in registry.watch(resource):
         result = handler(event, obj)
         if result is not None:
             await result
@@ -272,11 +272,7 @@ def _get_not_running_reason(record: Record, container: str) -> str:
 
 def _get_container_state(record: Record, container: str) -> Object:
     """Returns the named container's state in the pod's status, or PodInitializing if it has none."""
-    status = get_status(record.decode())
-    for container_status in (
-        *(status.get("containerStatuses") or ()),
-        *(status.get("initContainerStatuses") or ()),
-    ):
+    for container_status in list_container_statuses(record.decode()):
         if container_status["name"] == container:
             return dict(container_status["state"])
     return {"waiting": {"reason": "PodInitializing"}}

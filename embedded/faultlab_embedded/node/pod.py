@@ -22,8 +22,8 @@ from faultlab_embedded.node.status import DEADLINE_EXCEEDED, ContainerState, bui
 from faultlab_embedded.node.storage.volumes import PodVolumes
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.errors import ApiError
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 _RETRY_S = 1.0
 log = logging.getLogger(__name__)
 

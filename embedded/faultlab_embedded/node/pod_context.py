@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Protocol
 
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.node.context import NodeContext
@@ -12,8 +12,7 @@ from faultlab_embedded.node.environment import build_container_environment, buil
 from faultlab_embedded.node.runtime.launch import ContainerLaunch
 from faultlab_embedded.node.runtime.rootfs import Bind
 from faultlab_embedded.node.storage.image_files import prepare_image_binds, resolve_user
-
-Object = Mapping[str, Any]
+from faultlab_kube.objects import Object
 
 
 class PodContext(Protocol):

@@ -5,14 +5,12 @@ from __future__ import annotations
 import logging
 import secrets
 from collections import OrderedDict
-from collections.abc import Mapping
-from typing import Any
 
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.errors import ApiError, NotFound
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 _MAX_CACHED_EVENTS = 1024
 _MAX_MESSAGE = 1024
 log = logging.getLogger(__name__)

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
-from typing import Any
 
+from faultlab_embedded.kinds.conditions import get_condition
 from faultlab_embedded.node.node_object import NodeObject
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_status
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 log = logging.getLogger(__name__)
 
 
@@ -40,10 +38,7 @@ def schedule(registry: Registry, recorder: EventRecorder, node: NodeObject, pod:
 def _mark_unschedulable(registry: Registry, recorder: EventRecorder, pod: Object, mismatch: str) -> None:
     """Sets the pod's Unschedulable condition and records a warning, once for each mismatch."""
     message = f"0/1 nodes are available: the only node, {NODE_NAME}, does not match {mismatch}"
-    conditions = get_status(pod).get("conditions") or ()
-    if any(
-        existing["type"] == "PodScheduled" and existing.get("message") == message for existing in conditions
-    ):
+    if get_condition(pod, "PodScheduled").get("message") == message:
         return
     recorder.warning(pod, "FailedScheduling", message)
     condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}

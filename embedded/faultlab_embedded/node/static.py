@@ -6,15 +6,13 @@ import asyncio
 import hashlib
 import json
 import logging
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_annotations
+from faultlab_kube.objects import Object, get_annotations
 
-Object = Mapping[str, Any]
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 _RETRY_S = 0.5
 log = logging.getLogger(__name__)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from faultlab_embedded.kinds.conditions import get_conditions
 from faultlab_embedded.kinds.pods import get_qos_class
+from faultlab_embedded.kinds.podspec import list_all_containers
 from faultlab_embedded.schema.times import now_rfc3339
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 IMAGE_SUBSTITUTED = "ImageSubstituted"
 """The Event and the condition of a pod that runs another version than an image's tag names."""
 
@@ -135,10 +137,7 @@ def build_pod_status(
     """
     pod_phase = "Failed" if expired else compute_phase(init, main)
     spec = pod["spec"]
-    specs = {
-        container["name"]: container
-        for container in (*spec["containers"], *(spec.get("initContainers") or ()))
-    }
+    specs = {container["name"]: container for container in list_all_containers(spec)}
 
     def build_container_status(state: ContainerState) -> dict[str, Any]:
         wire = state.to_wire(specs.get(state.name, {}))
@@ -223,7 +222,7 @@ def _build_ready_condition(pod: Object, containers_ready: _Condition) -> _Condit
     """Builds the Ready condition, which needs ready containers and all of the pod's readinessGates."""
     if not containers_ready.is_true:
         return containers_ready._replace(kind="Ready")
-    existing = _get_conditions_by_type(pod)
+    existing = get_conditions(pod)
     unmet_gates: list[str] = []
     for gate in pod["spec"].get("readinessGates") or ():
         kind = gate["conditionType"]
@@ -238,10 +237,6 @@ def _build_ready_condition(pod: Object, containers_ready: _Condition) -> _Condit
     return _Condition("Ready", True)
 
 
-def _get_conditions_by_type(pod: Object) -> dict[str, dict[str, Any]]:
-    return {condition["type"]: condition for condition in (pod.get("status") or {}).get("conditions") or ()}
-
-
 def _get_generation(pod: Object) -> int:
     """Returns the pod's `metadata.generation`, which defaults to 1."""
     return int(pod["metadata"].get("generation", 1))
@@ -252,7 +247,7 @@ def _merge_conditions(pod: Object, computed: Sequence[_Condition]) -> list[dict[
 
     A condition keeps its transition time while its status is unchanged.
     """
-    before = _get_conditions_by_type(pod)
+    before = get_conditions(pod)
     own_types = {IMAGE_SUBSTITUTED, *(own.kind for own in computed)}
     conditions = [existing for kind, existing in before.items() if kind not in own_types]
     for kind, is_true, reason, message in computed:

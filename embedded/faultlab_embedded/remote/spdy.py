@@ -184,9 +184,9 @@ def encode_data(stream: int, content: bytes, *, last: bool = False) -> bytes:
     return struct.pack(">II", stream, (_FLAG_FIN if last else 0) << 24 | len(content)) + content
 
 
-def encode_reset(stream: int, reason: int = CANCEL) -> bytes:
+def encode_reset(stream: int) -> bytes:
     """Encodes a RST_STREAM frame, which closes both sides of a stream at once."""
-    return _encode_control_frame(_RST_STREAM, struct.pack(">II", stream, reason))
+    return _encode_control_frame(_RST_STREAM, struct.pack(">II", stream, CANCEL))
 
 
 def encode_ping(number: int) -> bytes:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
+from copy import deepcopy
 
 import re2
 
@@ -75,19 +75,13 @@ def _check_keys(schema: Schema, path: str) -> Iterable[FieldError]:
 def _check_default(schema: Schema, path: str) -> Iterable[FieldError]:
     """Yields errors if the schema's default value has unknown fields or violates the schema."""
     default = schema["default"]
-    if unknown := prune(_deep_copy(default), schema):
+    if unknown := prune(deepcopy(default), schema):
         detail = f"must not have unknown fields, found {', '.join(unknown)}"
         yield FieldError.invalid(path, default, detail)
     plain = {key: value for key, value in schema.items() if key != "default"}
     for error in validate(default, plain):
         field = f"{path}.{error.field}" if error.field else path
         yield FieldError(error.reason, field, error.text)
-
-
-def _deep_copy(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {key: _deep_copy(inner) for key, inner in value.items()}
-    return [_deep_copy(element) for element in value] if isinstance(value, list) else value
 
 
 def _format_regex_error(error: Exception) -> str:

@@ -7,10 +7,11 @@ from pathlib import Path
 
 from faultlab_embedded.kinds.catalog import build_builtin_catalog
 from faultlab_embedded.kinds.core import ServiceStrategy
-from faultlab_embedded.network.services import Object, get_key, pick_free_address
+from faultlab_embedded.network.services import get_key, pick_free_address
 from faultlab_embedded.network.subnet import SUBNETS
 from faultlab_embedded.store.database import Database
 from faultlab_embedded.store.registry import Registry
+from faultlab_kube.objects import Object
 
 SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 

@@ -135,18 +135,12 @@ class Registry:
         key = ((namespace or "default") if kind.namespaced else "", name)
         return self._records.get(resource, {}).get(key)
 
-    def list(
-        self,
-        resource: str,
-        namespace: str | None = None,
-        labels: str | None = None,
-        fields: str | None = None,
-    ) -> list[Object]:
+    def list(self, resource: str, namespace: str | None = None, labels: str | None = None) -> list[Object]:
         """Returns the matching objects, sorted by namespace and name.
 
         Without `namespace`, from all namespaces.
         """
-        selection = Selection.parse(namespace, labels, fields)
+        selection = Selection.parse(namespace, labels, None)
         return [record.decode() for record in self.iter_records(resource, selection)]
 
     def iter_records(self, resource: str, selection: Selection) -> Iterator[Record]:
@@ -322,43 +316,17 @@ class Registry:
 
     # Watching
 
-    async def watch(
-        self,
-        resource: str,
-        since: int | None = None,
-        namespace: str | None = None,
-        labels: str | None = None,
-        fields: str | None = None,
-    ) -> AsyncIterator[tuple[EventType, Object]]:
-        """Yields a resource's changes (`*` for all) as (ADDED|MODIFIED|DELETED, object), in order, for ever.
+    async def watch(self, resource: str) -> AsyncIterator[tuple[EventType, Object]]:
+        """Yields the objects of a resource (`*` for all) as ADDED, and then each change, in order.
 
-        Without `since`, the existing objects come first, as ADDED. Raises Expired if `since` is too old, or
-        if the reader falls further behind than the log reaches; watch again without `since` then.
+        A reader that falls further behind than the log reaches gets the objects deleted meanwhile as DELETED,
+        in the last state that it saw, followed by all existing objects as ADDED.
         """
-        selection = Selection.parse(namespace, labels, fields)
-        current = self._list_existing(resource, selection) if since is None else []
-        watcher = self.follow(resource, self._version if since is None else since, selection)
-        try:
-            for record in current:
-                yield "ADDED", record.decode()
-            while True:
-                for event, record in await watcher.next():
-                    yield event, record.decode()
-        finally:
-            watcher.close()
-
-    async def watch_forever(self, resource: str) -> AsyncIterator[tuple[EventType, Object]]:
-        """Yields changes like `watch`, but starts over instead of raising when the reader falls behind.
-
-        The reader then gets the objects deleted meanwhile as DELETED, in the last state that it saw, followed
-        by all existing objects as ADDED.
-        """
-        everything = Selection.parse(None, None, None)
         seen: dict[str, Record] = {}
         while True:
             before = seen
-            seen = {record.uid: record for record in self._list_existing(resource, everything)}
-            watcher = self.follow(resource, self._version, everything)
+            seen = {record.uid: record for record in self._list_existing(resource)}
+            watcher = self.follow(resource, self._version, Selection())
             try:
                 for record in before.values():
                     if record.uid not in seen:
@@ -376,12 +344,12 @@ class Registry:
             finally:
                 watcher.close()
 
-    def _list_existing(self, resource: str, selection: Selection) -> Records:
-        """Returns the stored records that match the selection, of one resource or of EVERYTHING."""
+    def _list_existing(self, resource: str) -> Records:
+        """Returns the stored records of one resource or of EVERYTHING."""
         keys = list(self._records) if resource == EVERYTHING else [resource]
         existing: Records = []
         for key in keys:
-            existing += self.iter_records(key, selection)
+            existing += self.iter_records(key, Selection())
         return existing
 
     def follow(self, resource: str, since: int, selection: Selection) -> Watcher:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-Object = Mapping[str, Any]
+from faultlab_kube.objects import Object
 
 
 class FieldUse(NamedTuple):

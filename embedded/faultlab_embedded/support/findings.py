@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 from faultlab_embedded.schema.builtin import Schema, get_schema
 from faultlab_embedded.schema.decoding import GO_TYPE
-from faultlab_embedded.support.classes import FieldUse, Object, Unsupported
+from faultlab_embedded.support.classes import FieldUse, Unsupported
 from faultlab_embedded.support.kinds import TYPES
-from faultlab_kube.objects import join_path
+from faultlab_kube.objects import Object, join_path
 
 
 def _index_unsupported() -> dict[tuple[str, str], Unsupported]:

@@ -5,12 +5,6 @@ from __future__ import annotations
 from faultlab_embedded.support import pods
 from faultlab_embedded.support.classes import FieldSupport, FieldUse, Unsupported, always, unless
 
-STORAGE_ONLY_KINDS = {
-    "ControllerRevision Event Lease": "on Kubernetes too, it is data that clients write and read",
-    "ClusterRole ClusterRoleBinding Role RoleBinding": "it grants rights, and every token has all of them",
-}
-"""The kinds that only need to be stored, with the reason."""
-
 _FROM_OUTSIDE = "it is about traffic from outside, which only a type that gets the Event would let in"
 _ONLY_INDEXED = Unsupported("it needs completionMode Indexed, which is not supported", always)
 

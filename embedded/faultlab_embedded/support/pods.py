@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from faultlab_embedded.support.classes import FieldSupport, FieldUse, Object, Unsupported, always, unless
+from faultlab_embedded.kinds.podspec import list_all_containers
+from faultlab_embedded.support.classes import FieldSupport, FieldUse, Unsupported, always, unless
+from faultlab_kube.objects import Object
 
 _ONLY_A_RESTRICTION = "a restriction that a program notices only when it tries to get past it"
 _ONE_NODE = "a choice among nodes, and there is one"
@@ -25,7 +27,7 @@ def _get_pod_spec(use: FieldUse) -> Object:
 def _get_affected_containers(use: FieldUse) -> list[Object]:
     """Returns the container that a field belongs to, or all containers if the field is the pod's."""
     spec = _get_pod_spec(use)
-    containers = [*spec["containers"], *(spec.get("initContainers") or ())]
+    containers = list_all_containers(spec)
     parent_ids = {id(parent) for parent in use.parents}
     return [container for container in containers if id(container) in parent_ids] or containers
 

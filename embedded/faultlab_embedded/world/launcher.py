@@ -9,7 +9,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
@@ -21,8 +21,8 @@ from faultlab_embedded.world.errors import NamespacesForbidden, NotLinux, PortTa
 from faultlab_embedded.world.holding import request_persist
 from faultlab_embedded.world.home import WorldHome, WorldInfo
 from faultlab_embedded.world.lifecycle import terminate_world
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 LOOPBACK = "127.0.0.1"
 _LOCK_TIMEOUT_S = 60.0
 _MAX_LOG_BYTES = 5 * 1024 * 1024

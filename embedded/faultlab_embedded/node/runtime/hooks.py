@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
-from typing import Any
 
 import aiohttp
 
 from faultlab_embedded.node.runtime import probes
 from faultlab_embedded.node.runtime.launch import StartFailed
 
-Object = Mapping[str, Any]
 POST_START_TIMEOUT_S = 24 * 3600.0
 """The postStart timeout. The kubelet sets no limit; the hook ends with its container."""
 

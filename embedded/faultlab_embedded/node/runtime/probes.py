@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
 
 import aiohttp
 
 from faultlab_embedded.node.runtime.launch import StartFailed
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 Execute = Callable[[list[str], float], Awaitable[tuple[int, str]]]
 """Runs a command in the container with a timeout. Returns (exit code, output), or raises TimeoutError."""
 EAGER_PERIODS = 10

@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 from faultlab_embedded.node.environment import ConfigError
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import get_phase
-
-Object = Mapping[str, Any]
+from faultlab_kube.objects import Object, get_phase
 
 
 class ClaimStorage:

@@ -9,9 +9,8 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
 
 from faultlab_embedded.node.environment import (
     ConfigError,
@@ -20,8 +19,8 @@ from faultlab_embedded.node.environment import (
     resolve_field_ref,
     resolve_resource_ref,
 )
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 Payload = dict[str, tuple[bytes, int]]
 """The (content, mode) of each file, by its path inside the volume."""
 

@@ -11,8 +11,8 @@ import shutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
+from faultlab_embedded.kinds.podspec import list_all_containers
 from faultlab_embedded.node.environment import ConfigError, Lookup, expand
 from faultlab_embedded.node.runtime.rootfs import Bind
 from faultlab_embedded.node.storage.payload import (
@@ -23,8 +23,8 @@ from faultlab_embedded.node.storage.payload import (
     build_projected_payload,
     write_payload,
 )
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 _TOKEN_VOLUME = "kube-api-access"
 _HOST_PATH_TYPES: dict[str, tuple[Callable[[Path], bool], str]] = {
@@ -226,7 +226,7 @@ class PodVolumes:
         As in Kubernetes, the pod decides, else its ServiceAccount, and the default is yes. There is no
         automatic mount if a container mounts something at the token's path itself.
         """
-        for container in (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ())):
+        for container in list_all_containers(pod["spec"]):
             mounts = container.get("volumeMounts") or ()
             if any(mount["mountPath"].rstrip("/") == TOKEN_PATH for mount in mounts):
                 return False

@@ -18,6 +18,7 @@ from faultlab_embedded.store.errors import (
 )
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry, WriteOptions
+from faultlab_embedded.store.watch import Selection
 
 POD = {
     "metadata": {"name": "p"},
@@ -250,30 +251,28 @@ async def test_a_watch_gives_what_is_there_and_then_each_change(registry: Regist
 
 
 async def test_a_watch_of_everything_sees_every_resource_in_order(registry: Registry) -> None:
-    watch = registry.watch("*", since=registry.version)
+    watcher = registry.follow("*", registry.version, Selection())
     registry.create("configmaps", config("a"))
     registry.create("secrets", config("b"))
     registry.delete("configmaps", "default", "a")
-    seen = [(kind, obj["kind"]) for kind, obj in [await anext(watch) for _ in range(3)]]
-    assert seen == [("ADDED", "ConfigMap"), ("ADDED", "Secret"), ("DELETED", "ConfigMap")]
-    await watch.aclose()
+    seen = [(kind, record.resource) for kind, record in await watcher.next()]
+    assert seen == [("ADDED", "configmaps"), ("ADDED", "secrets"), ("DELETED", "configmaps")]
 
 
 async def test_a_watch_that_fell_behind_gets_an_error(registry: Registry) -> None:
-    watch = registry.watch("configmaps")
     registry.create("configmaps", config("a"))
-    assert (await anext(watch))[0] == "ADDED"
+    watcher = registry.follow("configmaps", registry.version, Selection())
     registry._logs["configmaps"]._max_events = 10
     for number in range(50):
         registry.patch("configmaps", "default", "a", {"data": {"n": str(number)}})
     with pytest.raises(Expired):
-        await anext(watch)
+        await watcher.next()
 
 
 async def test_an_endless_watch_that_fell_behind_reports_the_deletions_that_it_missed(
     registry: Registry,
 ) -> None:
-    watch = registry.watch_forever("configmaps")
+    watch = registry.watch("configmaps")
 
     async def events(count: int) -> list[str]:
         changes = [await anext(watch) for _ in range(count)]
@@ -333,11 +332,10 @@ async def test_a_watch_from_before_a_restart_starts_anew(tmp_path: Path) -> None
     first.close()
     second = open_registry(path)
     with pytest.raises(Expired, match="too old resource version"):
-        await anext(second.watch("configmaps", since=early))
-    watch = second.watch("configmaps", since=latest)
+        second.follow("configmaps", early, Selection())
+    watcher = second.follow("configmaps", latest, Selection())
     second.create("configmaps", config("d"))
-    assert (await anext(watch))[1]["metadata"]["name"] == "d"
-    await watch.aclose()
+    assert [record.name for _, record in await watcher.next()] == ["d"]
     second.close()
 
 

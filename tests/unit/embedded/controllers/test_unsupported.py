@@ -14,7 +14,7 @@ from faultlab_embedded.schema.builtin import Schema, get_schema
 from faultlab_embedded.support.classes import FieldSupport
 from faultlab_embedded.support.events import RESOURCES_WITH_UNSUPPORTED_FIELDS
 from faultlab_embedded.support.findings import find_unsupported_fields, get_type_name
-from faultlab_embedded.support.kinds import STORAGE_ONLY_KINDS, TYPES
+from faultlab_embedded.support.kinds import TYPES
 from faultlab_operator.api import Scenario
 from faultlab_operator.scenario.manifests import build_system_manifest
 
@@ -23,10 +23,12 @@ from tests.support import ROOT
 GENERIC = {"ObjectMeta", "LabelSelector", "JSONSchemaProps"}
 """The API server handles these alike in every kind, which tests/parity compares."""
 ENVELOPE = {"apiVersion", "kind", "metadata", "status"}
+DATA_KINDS = {"ControllerRevision", "Event", "Lease"}
+"""On Kubernetes too, these are only data that clients write and read."""
+RIGHTS_KINDS = {"ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"}
+"""These grant rights, and every token has all of them."""
 RESOURCES = [
-    resource
-    for resource in build_builtin_catalog()
-    if resource.kind not in " ".join(STORAGE_ONLY_KINDS).split()
+    resource for resource in build_builtin_catalog() if resource.kind not in DATA_KINDS | RIGHTS_KINDS
 ]
 
 
