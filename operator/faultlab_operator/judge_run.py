@@ -19,6 +19,7 @@ if __name__ == "__main__":
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
+from faultlab.contract.run_files import VERDICT_FILE
 from faultlab.history.progress import show_progress
 from faultlab_operator.judge.diagnosis.findings import diagnose
 from faultlab_operator.judge.linearizability import run_faultlab_checker
@@ -26,10 +27,11 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay, read_history_for_replay
 from faultlab_operator.report.page import render_report
+from faultlab_operator.runs.decoding import refuse_later_format
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.lead import write_lead
 from faultlab_operator.runs.limits import check_timeout_s, is_long
-from faultlab_operator.runs.record import HISTORY_FILE, REPLAY_FILE, REPORT_FILE, VERDICT_FILE, replace_file
+from faultlab_operator.runs.record import HISTORY_FILE, REPLAY_FILE, REPORT_FILE, replace_file
 from faultlab_operator.scenario.nemesis.reproduction import build_reproduction
 
 CHECKS_SHARE = 0.8
@@ -59,6 +61,7 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     `timeout_s` overrides the run's own time limit for judging.
     """
     started = time.monotonic()
+    refuse_later_format(directory)
     run = load_run(
         directory, read_history_for_replay(directory) if is_long(directory / HISTORY_FILE) else None
     )

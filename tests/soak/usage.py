@@ -5,7 +5,7 @@ from pathlib import Path
 
 import psutil
 
-from faultlab_operator.runs.record import RUN_FILE
+from faultlab.contract.run_files import RUN_FILE
 
 from tests.e2e.embedded_lab import EmbeddedLab
 

@@ -4,7 +4,7 @@ import { History } from "../node_modules/.tried/model/history.js";
 import { describeOverload, findStretches, labelAction, listActions, listSamples } from "../node_modules/.tried/systems/sharding/model.js";
 
 const id = "ShardedStore/lab/store";
-const settings = { capacity: { operationsPerSecond: 40, slowNodes: { b: 20 } }, mitigator: { mode: "act" } };
+const settings = { mitigator: { mode: "act" } };
 const system = (atMs, leader) => ({ type: "system", id, atMs, leader, drawing: { settings } });
 const spread = (atMs, node, fields) => ({ type: "spread", id, atMs, nodes: [{ name: "a", ...node }, { name: "b", perSecond: 5 }], ...fields });
 
@@ -37,9 +37,9 @@ test("a load that nobody reports is a gap, and not zero or the last value", () =
   assert.deepEqual(listStretches(scene, (sample) => sample.nodes.get("a")?.name), [["a", 1000, 2000], ["a", 3000, 5000], ["a", 7000, 9000]]);
 });
 
-test("a run of an earlier release takes capacity and mode from its spec", () => {
-  const { nodes, mode, knowsKeys } = listSamples(makeScene([system(100, "a"), spread(500, {})], 2000)).at(-1);
-  assert.deepEqual([nodes.get("a").capacity, nodes.get("b").capacity, mode, knowsKeys], [40, 20, "act", false]);
+test("a report without a mode takes it from the spec", () => {
+  const { mode, knowsKeys } = listSamples(makeScene([system(100, "a"), spread(500, {})], 2000)).at(-1);
+  assert.deepEqual([mode, knowsKeys], ["act", false]);
 });
 
 test("an hour has a bounded number of samples", () => {

@@ -47,7 +47,7 @@ test("with nothing in doubt, the latest decision is shown with its votes", () =>
   assert.deepEqual(shop.getAlarms(current, []), []);
 });
 
-test("a run of an earlier release shows its transactions in doubt from events, until they are resolved", () => {
+test("a member without a snapshot shows its transactions in doubt from events, until they are resolved", () => {
   const marks = [mark(1000, "inventory-0", "InDoubt", { order: "p-o1", tables: ["stock"] }), mark(9000, "inventory-0", "DoubtResolved", { order: "p-o1" })];
   assert.deepEqual(getRound(scene(marks.slice(0, 1), 5000, TWO_PHASE)).ballots[1].locked, ["stock"]);
   assert.equal(getRound(scene(marks, 9500, TWO_PHASE)), undefined);

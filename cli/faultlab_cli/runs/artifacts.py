@@ -4,12 +4,11 @@ from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
 
-import msgspec
-
 from faultlab.contract.run import VerdictDocument
 from faultlab.contract.run_files import LEAD_FILE, LOGS_FILE, RESPONSES_FILE
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
+from faultlab_operator.runs.errors import RecordError
 
 EXIT_CODES = {"Pass": 0, "Fail": 1, "Inconclusive": 2}
 VERDICT_FILE = "verdict.json"
@@ -38,12 +37,11 @@ def fetch(operator: OperatorPod, base: str, names: Iterable[str], folder: Path) 
 def read_verdict(folder: Path) -> VerdictDocument | None:
     """Reads the verdict.json in a run's folder.
 
-    Returns None if there is none; raises CliError if it is invalid.
+    Returns None if there is none; raises CliError if it is damaged or from a later release.
     """
-    file = folder / VERDICT_FILE
-    if not file.exists():
-        return None
+    from faultlab_operator.runs import decoding  # Imported late to keep start-up fast.
+
     try:
-        return msgspec.json.decode(file.read_bytes(), type=VerdictDocument)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise CliError(f"{file} is not a verdict that this version of Faultlab can read: {error}") from error
+        return decoding.read_verdict(folder)
+    except RecordError as error:
+        raise CliError(str(error)) from error

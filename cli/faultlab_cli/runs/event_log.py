@@ -16,7 +16,6 @@ from rich.text import Text
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import FaultEffect, LoadAdjustment
 from faultlab.contract.run import RunEvent
-from faultlab.contract.wording import add_missing_weight
 from faultlab.text import join_names, pluralize
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.escaping import escape_to_one_line
@@ -53,8 +52,7 @@ class EventLog:
 
     def add(self, events: Iterable[RunEvent], now_s: float) -> None:
         """Queues these events, and prints those that have waited long enough. Any clock can give `now_s`."""
-        weighed_events = map(add_missing_weight, events)
-        self._pending.add((event for event in weighed_events if event.weight in ("alarm", "news")), now_s)
+        self._pending.add((event for event in events if event.weight in ("alarm", "news")), now_s)
         self._print_due(now_s)
 
     def flush(self) -> None:

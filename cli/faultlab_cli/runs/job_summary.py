@@ -18,8 +18,6 @@ from faultlab_operator.common.presentation import (
     classify_harm,
     get_check_state,
 )
-from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
-from faultlab_operator.judge.summary.stored import get_summary
 
 MARKS: Final[dict[Tone, str]] = {
     "held": "✅",
@@ -56,7 +54,7 @@ def render_verdict(
     """
     return "\n".join(
         [
-            *_iter_verdict_lines(upgrade_verdict(verdict)),
+            *_iter_verdict_lines(verdict),
             "",
             f"Report: {_format_report_link(folder / REPORT_FILE, page, environ)}",
             "",
@@ -77,7 +75,7 @@ def render_overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
         if verdict is None:
             lines.append(f"| {_escape(name)} | {MARKS['unproven']} No verdict | |")
             continue
-        summary = get_summary(upgrade_verdict(verdict))
+        summary = verdict.lesson
         happened = _escape(_shorten(summary.happened))
         lines.append(f"| {_escape(name)} | {MARKS[summary.tone]} {verdict.verdict} | {happened} |")
     return "\n".join([*lines, "", ""])
@@ -85,7 +83,7 @@ def render_overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
 
 def _iter_verdict_lines(verdict: VerdictDocument) -> Iterator[str]:
     """Yields the Markdown lines of a verdict: its summary, remedies, figures and checks."""
-    summary = get_summary(verdict)
+    summary = verdict.lesson
     yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_escape(summary.title)}"
     yield from ("", f"**{_escape(summary.happened)}**")
     if reasons := [*verdict.reasons, *verdict.substitutions]:

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab.contract.run_files import VERDICT_FILE
 from faultlab.history.progress import show_progress
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.artifacts import EXIT_CODES
@@ -12,9 +13,8 @@ from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.terminal.console import PipedConsole
 from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.runs.errors import ScenarioError
+from faultlab_operator.runs.errors import LaterFormatError, ScenarioError
 from faultlab_operator.runs.limits import check_timeout_s
-from faultlab_operator.runs.record import VERDICT_FILE
 
 
 def judge_folder(folder: Path, time_limit_s: float | None, output: Output, *, verbose: bool = False) -> int:
@@ -28,6 +28,8 @@ def judge_folder(folder: Path, time_limit_s: float | None, output: Output, *, ve
         limit_s = check_timeout_s({}, folder) if time_limit_s is None else time_limit_s
         with show_progress(errors.print):
             verdict = judge_directory(folder, limit_s)
+    except LaterFormatError as error:
+        raise CliError(str(error)) from error
     except ScenarioError as error:
         stale = f"\n{VERDICT_FILE} is still the earlier verdict" if (folder / VERDICT_FILE).exists() else ""
         raise CliError(f"{error}{stale}") from error

@@ -19,7 +19,6 @@ from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import REMEDIES_HEADING
 from faultlab_operator.judge.steady.evidence import build_evidence_tables
-from faultlab_operator.judge.summary.stored import get_summary
 
 VALIDITY_CASE: Final = "the run counts"
 """The test case for run validity: the fault took effect, and there was enough load."""
@@ -55,7 +54,7 @@ def render_verdict(verdict: VerdictDocument) -> bytes:
     began, ended = (datetime.fromisoformat(text) for text in (verdict.started_at, verdict.ended_at))
     if verdict.world == SIMULATION:
         began = ended  # The start is in virtual time, and the end in real time.
-    summary = get_summary(verdict)
+    summary = verdict.lesson
     summary_text = "\n".join(_iter_summary_lines(verdict, summary))
     properties = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
     properties |= {"title": summary.title, "tone": summary.tone, "happened": summary.happened}

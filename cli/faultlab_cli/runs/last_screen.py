@@ -34,10 +34,8 @@ from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.judge.doubts import ABORTED, INTERRUPTED, NO_EFFECT, NOT_INJECTED, NOT_STARTED
 from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
-from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.judge.retry_advice import format_retry_remedy, make_retry_reason
 from faultlab_operator.judge.summary.outcome import select_failures
-from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.runs.lead import Quote, read_quotes
 
 MAX_LINES: Final = 20
@@ -84,8 +82,8 @@ def print_last_screen(
 
     With `verbose`, the whole story, the tables and the evidence replace the short version.
     """
-    verdict = upgrade_verdict(outcome.verdict)
-    summary = get_summary(verdict)
+    verdict = outcome.verdict
+    summary = verdict.lesson
     # A pipe has no width of its own.
     width = min(console.width, MAX_COLUMNS) if console.is_terminal else MAX_COLUMNS
     lead = list(_format_lead(read_quotes(outcome.folder, verdict)))
@@ -282,12 +280,10 @@ def _iter_remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Pa
         # The interruption, such as a lease that ran out, is the likely reason why no effect was seen.
         doubts.sort(key=lambda doubt: doubt is NO_EFFECT)
     remedies = [doubt.remedy for doubt in doubts]
-    undecided = [check.check for check in verdict.checks if check.result == "unknown" and check.check]
+    undecided = [check.check for check in verdict.checks if check.result == "unknown"]
     if undecided and not doubts:
         command = f"faultlab explain {undecided[0]}"
         remedies.append(f"supply what the check marked ? lacked; `{command}` describes it")
-    if not remedies:  # The verdicts of earlier releases do not name their doubts.
-        remedies.append(INTERRUPTED.remedy)
     # Many reasons end with their remedy. One line is allowed for what wrapping wastes.
     max_length = (MAX_REASON_LINES - 1) * (width - LABEL_WIDTH)
     uncut_reasons = [reason for reason in verdict.reasons if len(reason) <= max_length]

@@ -24,9 +24,7 @@ from faultlab_operator.common.presentation import (
     get_check_state,
     list_statistics,
 )
-from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.judge.steady.evidence import build_evidence_tables
-from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.report.evidence import list_evidence
 from faultlab_operator.report.traffic import build_traffic_tables
 
@@ -61,8 +59,7 @@ def print_verdict(
 
     `out` is the run's folder, and `page` the URL of its report. `details` are printed after the tables.
     """
-    verdict = upgrade_verdict(verdict)
-    summary = get_summary(verdict)
+    summary = verdict.lesson
     _print_summary(console, verdict, summary)
     for sentence in verdict.story:
         console.print(Padding.indent(Text(sentence), 2))

@@ -21,6 +21,7 @@ from typing import Any, Final
 import msgspec
 from aiohttp import web
 
+from faultlab.contract.run_files import VERDICT_FILE
 from faultlab_course import catalogue, play, recordings
 from faultlab_course.documents import LessonOutcome
 from faultlab_course.errors import CourseError
@@ -35,7 +36,7 @@ from faultlab_operator.http.artifacts import is_name
 from faultlab_operator.http.web_ui.actions import Actions
 from faultlab_operator.http.web_ui.child import TIMEOUT_S, ChildFailed, run_module
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import VERDICT_FILE, read_record
+from faultlab_operator.runs.record import read_record
 from faultlab_operator.runs.store import RunStore, StoredRun
 from faultlab_operator.services import Services
 

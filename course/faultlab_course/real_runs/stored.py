@@ -50,7 +50,7 @@ def read_lesson_run(directory: Path) -> Run:
     record = stored.record
     operations = loaded.operations
     system = record.system_under_load or next(iter(record.members), "")
-    kind = SYSTEMS.get(record.kinds_of_systems.get(system, ""))
+    kind = SYSTEMS.get(record.kinds.get(system, ""))
     if kind is None or not operations:
         raise CourseError("the run has no history of a system's clients, so it cannot show this lesson")
     members = (*record.members[system], *record.passing.get(system, ()))

@@ -54,7 +54,7 @@ class FinishedRun(NamedTuple):
         figures: list[Figure] = []
         for check in self.verdict.checks:
             figures += check.figures
-        figures += self.verdict.lesson.figures if self.verdict.lesson else ()
+        figures += self.verdict.lesson.figures
         return next((figure.value for figure in figures if figure.name == name), None)
 
     def violated(self, check: str) -> bool | None:

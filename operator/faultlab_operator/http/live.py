@@ -3,14 +3,11 @@
 import os
 from pathlib import Path
 
-import msgspec
-
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import CutEdge, LiveView, MemberView, PhaseRecord, RunEvent
-from faultlab.contract.wording import add_missing_weight
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults.state import is_wanted, parse_fault
-from faultlab_operator.runs.record import EVENTS_FILE
+from faultlab_operator.runs.record import EVENTS_FILE, decode_event
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.collection.external_histories import get_writer_statuses
 from faultlab_operator.scenario.collection.history_merge import merge_statuses
@@ -124,7 +121,6 @@ class _EventTail:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._decode = msgspec.json.Decoder(RunEvent).decode
         self._inode: int | None = None
         self._offset = 0
         self._events: list[RunEvent] = []
@@ -154,6 +150,6 @@ class _EventTail:
         complete_bytes = chunk.rfind(b"\n") + 1
         self._offset += complete_bytes
         for line in chunk[:complete_bytes].splitlines():
-            event = add_missing_weight(self._decode(line))
+            event = decode_event(line)
             if event.weight != "checkpoint":
                 self._events.append(event)

@@ -51,4 +51,4 @@ def list_default_checks(fault_kinds: Collection[str]) -> list[str]:
 
 def explain_check(record: CheckRecord) -> str:
     """Returns the sentence to show beside a record's name: usually the question of its check."""
-    return EXPECTED_ANOMALY if record.anomaly else get_declaration(record.check or record.name).question
+    return EXPECTED_ANOMALY if record.anomaly else get_declaration(record.check).question

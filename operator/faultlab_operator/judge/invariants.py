@@ -93,7 +93,7 @@ def check_invariants(
     """
     by_member = _group_by_member(events)
     results: dict[str, dict[Scope, CheckRecord]] = {}
-    for name, kind in record.kinds_of_systems.items():
+    for name, kind in record.kinds.items():
         system = SYSTEMS.get(kind)
         if system is None:
             continue
@@ -139,7 +139,7 @@ def iter_system_runs(
     by_member = _group_by_member(run.events)
     records = {fault.name: fault for fault in record.faults}
     targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
-    for name, kind in record.kinds_of_systems.items():
+    for name, kind in record.kinds.items():
         system = SYSTEMS.get(kind)
         if system is None:
             continue

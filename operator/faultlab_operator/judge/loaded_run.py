@@ -45,7 +45,6 @@ from faultlab_operator.runs.record import (
     read_run_events,
 )
 from faultlab_operator.runs.resource_usage import UsageRecord, read_usage_record
-from faultlab_operator.systems import SYSTEMS
 
 MAX_REPLICA_LAG_NS = 2 * NS_PER_S
 """How far a member that serves reads by itself may lag, once all faults are healed and it has settled."""
@@ -157,7 +156,7 @@ class RecordedRun:
         Empty unless some writes are missing in the end.
         """
         missing = {write.index for write in self.durability.lost}
-        system = SYSTEMS.get(self.record.kinds_of_systems.get(self.record.system_under_load, ""))
+        system = self.record.loaded_system
         if system is None or not missing:
             return []
         return [
@@ -202,8 +201,7 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
 
 
 def _mask_stored_secrets(record: RunRecord) -> RunRecord:
-    """Returns the record with its secrets masked. An earlier release stored them, and a report must not show
-    them.
+    """Returns the record with its secrets masked, whoever wrote it: a report must not show them.
 
     The expectations stay as they are, since they name requests as the history has them.
     """

@@ -22,13 +22,13 @@ def find_system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
 
 def get_leader_title(record: RunRecord, name: str) -> str:
     """Returns the system's word for its leader (`System.leader_title`)."""
-    system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
+    system = SYSTEMS.get(record.kinds.get(name, ""))
     return "leader" if system is None else system.display.leader_title
 
 
 def decides_by_majority(record: RunRecord, name: str) -> bool:
     """Returns whether the named system decides by majority. See `Topology.decides_by_majority`."""
-    system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
+    system = SYSTEMS.get(record.kinds.get(name, ""))
     return system is None or system.topology.decides_by_majority
 
 
@@ -71,6 +71,6 @@ def compute_reachability(
         *(member for member in record.members.get(name, ()) if member in ends or member not in later),
         *(member for member in record.passing.get(name, ()) if member in ends),
     )
-    system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
+    system = SYSTEMS.get(record.kinds.get(name, ""))
     voters = None if system is None else system.topology.voters(members, record.get_system_spec(name))
     return Reachability(members, cut, voters)

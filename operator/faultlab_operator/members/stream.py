@@ -6,9 +6,7 @@ from typing import Final
 import aiohttp
 import msgspec
 
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.member import EXPIRED_HEADER, MemberEvent
-from faultlab.contract.wording import add_missing_message
 from faultlab.text import format_error
 from faultlab_operator.errors import MemberUnreachable
 
@@ -42,7 +40,7 @@ async def stream_member_events(
                 raise MemberUnreachable(f"{url} answered {response.status}, expected a stream of events")
             on_expired(int(response.headers.get(EXPIRED_HEADER, 0)))
             async for data in _iter_data_lines(response.content):
-                yield with_earlier_facts(add_missing_message(_decode(data)))
+                yield _decode(data)
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError, ValueError) as error:
         raise MemberUnreachable(f"{url}: {format_error(error)}") from error
 

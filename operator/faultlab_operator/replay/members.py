@@ -163,7 +163,7 @@ class MemberTracker:
 def _rebuild_manifest(record: RunRecord, name: str) -> dict[str, Any]:
     """Returns a minimal manifest of the named system from the run's record: kind, name and spec."""
     return {
-        "kind": record.kinds_of_systems.get(name, ""),
+        "kind": record.kinds.get(name, ""),
         "metadata": {"name": name.rpartition("/")[2]},
         "spec": record.get_system_spec(name),
     }

@@ -4,7 +4,6 @@
 directory is not a run's. The operator calls it as a subprocess, so that its event loop is not blocked.
 """
 
-import re
 import sys
 from collections.abc import Iterator, Sequence
 from itertools import chain
@@ -49,6 +48,7 @@ from faultlab_operator.replay.view_model import (
     parse_fault,
     parse_unix_ms,
 )
+from faultlab_operator.runs.decoding import find_verdict
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import (
     ARTIFACTS,
@@ -56,7 +56,6 @@ from faultlab_operator.runs.record import (
     RunRecord,
     read_record,
     read_run_events,
-    read_verdict,
 )
 from faultlab_operator.scenario.collection.run_events import POD_EVENTS
 from faultlab_operator.scenario.manifests import format_fault_name
@@ -75,11 +74,11 @@ class RecordedRun:
         # Events during teardown are not part of the run.
         self.events = [event for event in events if event.wall_time <= done_at]
         self.began_ms = parse_unix_ms(self.record.started_at) or 0
-        self.verdict = read_verdict(directory)
+        self.verdict = find_verdict(directory)
 
     def get_system_id(self, name: str) -> str:
         """Returns the id of a system named as in `RunRecord.members`."""
-        kind = self.record.kinds_of_systems.get(name, "")
+        kind = self.record.kinds.get(name, "")
         return format_id(Key(kind, self.record.namespace, name.rpartition("/")[2]))
 
 
@@ -172,11 +171,8 @@ def _choose_end_ms(run: RecordedRun, verdict: VerdictDocument, spans: Sequence[P
 
 def _get_load_id(run: RecordedRun) -> str:
     """Returns the id of the run's LoadTest or, without a load, an id for the system's own clients."""
-    spec = run.record.spec.get("load")
-    if spec:
-        return format_id(
-            Key("LoadTest", run.record.namespace, run.record.load_name or spec["system"]["name"])
-        )
+    if run.record.has_load:
+        return format_id(Key("LoadTest", run.record.namespace, run.record.load_name))
     system = _find_history_writers(run)[1] or run.record.scenario
     return format_id(Key("Clients", run.record.namespace, system.rpartition("/")[2]))
 
@@ -189,7 +185,7 @@ def _iter_load_documents(run: RecordedRun) -> Iterator[Load]:
         return
     spec: dict[str, Any] = record.spec.get("load") or {}
     if spec:
-        pods: tuple[str, ...] = (get_load_pod_name(record.load_name or spec["system"]["name"]),)
+        pods: tuple[str, ...] = (get_load_pod_name(record.load_name),)
         system: str | None = run.get_system_id(record.system_under_load)
     else:
         pods, system = _find_history_writers(run)
@@ -209,7 +205,7 @@ def _find_history_writers(run: RecordedRun) -> tuple[tuple[str, ...], str | None
     Returns no pods and None if no system writes its own history.
     """
     for name in run.record.members:
-        kind = run.record.kinds_of_systems.get(name, "")
+        kind = run.record.kinds.get(name, "")
         histories = SYSTEMS[kind].clients.histories if kind in SYSTEMS else None
         if histories is not None:
             short = name.rpartition("/")[2]
@@ -267,8 +263,7 @@ def _rebuild_fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, 
 def _build_base_fault_document(run: RecordedRun, fault: FaultRecord, parsed: FaultResource | None) -> Fault:
     """Returns the document of a fault that never began, on which each step builds."""
     record = run.record
-    # Earlier releases named the pods only in the sentence.
-    pods = re.split(r"[\s,;:()]+", fault.does) if fault.pods is None else fault.pods
+    pods = fault.pods or ()
     touched = [(name, member) for member, name in map_members_to_systems(record).items() if member in pods]
     onsets = tuple(Onset(member, parse_unix_ms(at) or 0) for member, at in fault.onsets.items())
     return Fault(
@@ -312,7 +307,7 @@ def iter_marks(run: RecordedRun, *, everything: bool = False) -> Iterator[Mark]:
             at_ms=parse_unix_ms(event.wall_time) or 0,
             event=event.type,
             message=event.message,
-            weight=event.weight or "news",
+            weight=event.weight,
             of=system_by_member.get(subject) if is_member else source_id,
             member=subject if is_member else None,
             term=event.term,
@@ -375,7 +370,7 @@ def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator
         yield from load_ticks(
             path, since_ms, load, _find_history_writers(run)[1], _create_request_classifier(run)
         )
-        for kind in dict.fromkeys(run.record.kinds_of_systems.values()):
+        for kind in dict.fromkeys(run.record.kinds.values()):
             if kind in SYSTEMS:
                 yield from SYSTEMS[kind].display.missing_marks(marks, read_events(path), since_ms)
     except HistoryError as error:

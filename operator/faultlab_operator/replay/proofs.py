@@ -22,7 +22,8 @@ from faultlab_operator.judge.linearizability import MODEL, STALE_MODEL
 from faultlab_operator.judge.steady.evidence import describe_request_failure
 from faultlab_operator.replay.values import format_value
 from faultlab_operator.replay.view_model import parse_unix_ms
-from faultlab_operator.runs.record import read_record, read_verdict
+from faultlab_operator.runs.decoding import read_verdict
+from faultlab_operator.runs.record import read_record
 from faultlab_operator.systems import SYSTEMS
 
 MAX_DRAWN: Final = 40
@@ -73,10 +74,8 @@ def extract_proofs(checks: Sequence[CheckRecord], since_ms: int) -> Iterator[Pro
         elif evidence.get("operations"):
             yield _prove_with_operations(check, evidence["operations"], evidence.get("count", 0), since_ms)
         if evidence.get("stale"):
-            # Show the stalest read, which the headline measures. Earlier releases kept only the first reads.
-            yield _prove_stale_read(
-                check, evidence.get("stalest") or evidence["stale"][0], evidence["count"], since_ms
-            )
+            # Show the stalest read, which the headline measures.
+            yield _prove_stale_read(check, evidence["stalest"], evidence["count"], since_ms)
         if evidence.get("gone"):
             yield _prove_lost_writes(check, evidence["gone"], evidence["count"], since_ms)
         if evidence.get("events"):

@@ -20,8 +20,6 @@ from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.judge.check_registry import EXPECTED_ANOMALY, find_check_for_anomaly, get_declaration
 from faultlab_operator.judge.expectations import format_record_name
 from faultlab_operator.judge.figures.bounds import describe_bounds
-from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
-from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS, Place
@@ -178,14 +176,14 @@ def get_fault_effect(fault: FaultResource) -> str | None:
 
 def add_verdict(run: Run, verdict: VerdictDocument) -> Run:
     """Returns a run's document with the verdict's summary, figures, checks and story added."""
-    summary = get_summary(verdict)
+    summary = verdict.lesson
     tiles = tuple(
         Tile(figure.label, format_quantity(figure.value, figure.unit), figure.harm and figure.value > 0)
         for figure in summary.figures
     )
     checks = tuple(
         CheckResult(check.name, check.result, check.message, shown=get_check_state(check) == "shown")
-        for check in upgrade_verdict(verdict).checks
+        for check in verdict.checks
     )
     return msgspec.structs.replace(
         run, checks=checks, lesson=summary, tiles=tiles, story=verdict.story, headline=verdict.headline

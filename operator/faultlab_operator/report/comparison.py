@@ -20,7 +20,6 @@ from faultlab_operator.common.presentation import format_recovery
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import iter_write_gaps
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.report import charts, heat, side_by_side
 from faultlab_operator.report.embedded_replay import embed_replay
 from faultlab_operator.report.page import MAX_BYTES, build_time_axis, draw_role_lanes, render_page
@@ -57,7 +56,7 @@ class JudgedRun(NamedTuple):
     @property
     def lesson(self) -> Summary:
         """The summary at the top of the run's verdict."""
-        return get_summary(self.verdict)
+        return self.verdict.lesson
 
     @property
     def called(self) -> str:

@@ -20,12 +20,10 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.diagnosis.findings import Diagnosis
 from faultlab_operator.judge.leadership import is_election
-from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.reachability import compute_reachability, get_leader_title
 from faultlab_operator.judge.story import topology
 from faultlab_operator.judge.story.faults import describe_restarts, find_fenced_members
-from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.view_model import parse_unix_ms
@@ -78,10 +76,9 @@ def render_report(
 
     `changes` are those of the run's `Replay`; without any, or if they do not fit, it has only static charts.
     """
-    verdict = upgrade_verdict(verdict)
     buckets = bucket_operations(run.operations, run.missing_writes.values())
     time_axis = build_time_axis(run, buckets)
-    summary = get_summary(verdict)
+    summary = verdict.lesson
     proof, checks = sections.build_check_views(verdict.checks)
     description = str(run.record.spec.get("description") or "")
     restarts: list[str] = []
@@ -159,7 +156,7 @@ def _draw_load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -
 
 def _build_glossary(run: RecordedRun, verdict: VerdictDocument, description: str) -> Markup:
     """Renders the definitions of the terms that occur in the report's summary, story, checks and tables."""
-    summary = get_summary(verdict)
+    summary = verdict.lesson
     texts = [summary.happened, summary.cause, *summary.remarks, *(figure.label for figure in summary.figures)]
     texts += [description, *verdict.story, *(name for name, _ in list_statistics(verdict, summary))]
     texts += [check.name for check in verdict.checks]

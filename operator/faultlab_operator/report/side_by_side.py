@@ -14,7 +14,6 @@ from faultlab.contract.summary import Summary
 from faultlab.masking.manifests import mask_manifest, omit_data_files
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import Harm, classify_harm, get_check_state
-from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems import SYSTEMS
 
@@ -94,7 +93,7 @@ def build_check_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
     prevented.
     """
     columns: list[dict[str, str]] = []
-    for verdict in map(upgrade_verdict, verdicts):
+    for verdict in verdicts:
         states = {
             f"check {check.name}": _CHECK_STATE_LABELS[get_check_state(check)] for check in verdict.checks
         }
@@ -140,7 +139,7 @@ def find_differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], li
 
 def _flatten_settings(spec: Any) -> Iterator[tuple[str, Any]]:
     """Yields the path and value of each setting to compare, with defaults filled in and secrets masked."""
-    # An earlier release stored the secrets and the data files.
+    # A comparison must show neither secrets nor data files, whatever the verdict holds.
     spec = _fill_defaults(omit_data_files(mask_manifest(spec, declared=())))
     if isinstance(spec, Mapping):
         spec = {field: value for field, value in spec.items() if field not in DESCRIPTIVE_FIELDS}
@@ -148,7 +147,7 @@ def _flatten_settings(spec: Any) -> Iterator[tuple[str, Any]]:
 
 
 def _fill_defaults(settings: Any) -> Any:
-    """Fills in current defaults, since older runs have fewer fields. Invalid settings are left unchanged."""
+    """Fills in the defaults, so that a missing field is no difference. Leaves invalid settings as is."""
     try:
         spec = Scenario.parse({"metadata": {"name": "compared"}, "spec": settings}).spec.wire()
         for system in spec["systems"]:

@@ -1,10 +1,18 @@
-"""Decodes the JSON files of a run's directory, which may be damaged or come from somebody else."""
+"""Decodes the JSON files of a run, which may be damaged, or come from somebody else or another release.
 
-from typing import Final, TypeVar
+The verdict is read here and not in `record`, so that its readers need not load the systems.
+"""
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final, TypeVar
 
 import msgspec
 
+from faultlab.contract.run import RUN_FORMAT, VerdictDocument
+from faultlab.contract.run_files import RUN_FILE, VERDICT_FILE
 from faultlab.history.limits import is_too_deep
+from faultlab_operator.runs.errors import LaterFormatError, RecordError
 
 MAX_DEPTH: Final = 128
 """The nesting limit.
@@ -15,6 +23,12 @@ A manifest may have 100 levels and a record wraps it. Much more would overflow t
 _Shape = TypeVar("_Shape")
 
 
+class _Header(msgspec.Struct):
+    """The one field that `run.json` and `verdict.json` have in every format."""
+
+    format: int = 0
+
+
 def decode_stored(content: bytes, shape: type[_Shape]) -> _Shape:
     """Decodes JSON into the type `shape`. Raises msgspec.DecodeError, whatever is wrong with the content."""
     if is_too_deep(content, MAX_DEPTH):
@@ -23,3 +37,53 @@ def decode_stored(content: bytes, shape: type[_Shape]) -> _Shape:
         return msgspec.json.decode(content, type=shape)
     except UnicodeDecodeError as error:
         raise msgspec.DecodeError("it is not UTF-8") from error
+
+
+def read_numbered(path: Path) -> tuple[bytes, int]:
+    """Returns the content of `run.json` or `verdict.json`, and the number of its format.
+
+    Raises LaterFormatError, OSError or msgspec.DecodeError.
+    """
+    content = path.read_bytes()
+    number = decode_stored(content, _Header).format
+    if number > RUN_FORMAT:
+        raise LaterFormatError(
+            f"{path} was written by a later release of Faultlab: it has format {number}, and this release "
+            f"reads up to format {RUN_FORMAT}. Upgrade Faultlab to open this run"
+        )
+    return content, number
+
+
+def refuse_later_format(directory: Path) -> None:
+    """Raises LaterFormatError if a later release wrote the run. Call it before you change a run's files."""
+    for name in (RUN_FILE, VERDICT_FILE):
+        with suppress(OSError, msgspec.DecodeError):
+            read_numbered(directory / name)
+
+
+def read_verdict(directory: Path) -> VerdictDocument | None:
+    """Reads `verdict.json` in today's form, or returns None if there is none.
+
+    Raises RecordError if it is damaged or from a later release.
+    """
+    path = directory / VERDICT_FILE
+    try:
+        content, number = read_numbered(path)
+        if number == RUN_FORMAT:
+            return decode_stored(content, VerdictDocument)
+        # Imported late, because it loads the declarations of all checks.
+        from faultlab_operator.runs.upgrade.verdict import upgrade_verdict
+
+        return upgrade_verdict(decode_stored(content, dict[str, Any]))
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except (OSError, msgspec.DecodeError) as error:
+        raise RecordError(f"{path} is not a verdict that Faultlab can read: {error}") from error
+
+
+def find_verdict(directory: Path) -> VerdictDocument | None:
+    """Returns the run's verdict, or None if it has none that can be read."""
+    try:
+        return read_verdict(directory)
+    except RecordError:
+        return None

@@ -9,6 +9,10 @@ class RecordError(ScenarioError):
     """A run's directory lacks what the judge needs. The message names the file and what was expected."""
 
 
+class LaterFormatError(RecordError):
+    """A later release wrote the run. This one must neither interpret nor change its files."""
+
+
 class SpecError(ScenarioError):
     """A scenario's spec asks for something impossible.
 

@@ -11,32 +11,37 @@ from typing import Any
 
 import msgspec
 
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.own_client import LOG_FILE
 from faultlab.contract.pod_traffic import FaultTraffic, Link
-from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDocument
-from faultlab.contract.run_files import CONTAINERS_FILE, LEAD_FILE, LOGS_FILE, RESPONSES_FILE
-from faultlab.contract.wording import add_missing_weight
+from faultlab.contract.run import RUN_FORMAT, FaultRecord, PhaseRecord, RunEvent
+from faultlab.contract.run_files import (
+    CONTAINERS_FILE,
+    LEAD_FILE,
+    LOGS_FILE,
+    RESPONSES_FILE,
+    RUN_FILE,
+    VERDICT_FILE,
+)
 from faultlab.masking.manifests import ManifestSecrets, omit_data_files
 from faultlab.masking.masker import Masker
+from faultlab_kube.merge_patch import apply_merge_patch
 from faultlab_operator.common.pod_problems import Crash, UnreadyContainer
 from faultlab_operator.runs.aftermath import Aftermath
-from faultlab_operator.runs.decoding import decode_stored
-from faultlab_operator.runs.early_end import EarlyEnd, infer_early_end
+from faultlab_operator.runs.decoding import decode_stored, read_numbered
+from faultlab_operator.runs.early_end import EarlyEnd
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.merge_patch import apply_merge_patch
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
 from faultlab_operator.runs.resource_usage import USAGE_FILE
-from faultlab_operator.runs.scenario_spec import RecordedSpec, add_cache_mode, read_spec
+from faultlab_operator.runs.scenario_spec import RecordedSpec, read_spec
+from faultlab_operator.runs.upgrade.events import add_capacities, upgrade_event
+from faultlab_operator.runs.upgrade.record import upgrade_record
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile
+from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile, System
 
-RUN_FILE = "run.json"
 HISTORY_FILE = "history.ndjson"
 EVENTS_FILE = "events.ndjson"
-VERDICT_FILE = "verdict.json"
 REPORT_FILE = "report.html"
 REPLAY_FILE = "replay.yaml"
 LOCUST_FILES = {
@@ -122,10 +127,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     passing: dict[str, tuple[str, ...]] = {}
     """The members observed for only part of the run, by system."""
     kinds: dict[str, str] = {}
-    """The kind of each system, keyed like `members`.
-
-    Empty in records of the first release: see `kinds_of_systems`.
-    """
+    """The kind of each system, keyed like `members`."""
     existing: tuple[str, ...] = ()
     """The systems that existed before the run, and that it did not delete."""
     client_sides: dict[str, tuple[tuple[str, ...], ...]] = {}
@@ -142,7 +144,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     missed: int = 0
     """Operations that were due and that no client was free to start within a second."""
     load_name: str = ""
-    """The name of the run's LoadTest. Empty without one, and where an earlier release used the system's."""
+    """The name of the run's LoadTest. Empty without one."""
     load_shaped: bool = False
     """The locustfile's own LoadTestShape set the number of users."""
     check_deadline_s: float = 60.0
@@ -174,21 +176,22 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     not_serving: dict[str, str] = {}
     """Why a member of the store did not serve at the end of the settling, by its name."""
     endpoints: EndpointsRecord | None = None
-    """None unless the load went to a Service, and in records of earlier releases."""
+    """None unless the load went to a Service, or if not measured."""
     restarts: RestartsRecord | None = None
-    """None in simulations, and in records of earlier releases."""
+    """None if not measured, as in simulations."""
     corrupted: tuple[str, ...] = ()
     """The pods whose files a fault corrupted."""
     history_bytes: int = 0
-    """The size of the history as it was collected; 0 before that, and in records of earlier releases."""
+    """The size of the history as it was collected; 0 before that, or if not measured."""
     event_count: int = 0
-    """The number of events when this record was written; more may follow. 0 for earlier releases."""
+    """The number of events when this record was written; more may follow. 0 if not measured."""
     early_end: EarlyEnd | None = None
     """The abort or the refused fault that ended the timeline, if there was one."""
     pull_s: float = 0.0
     """The time spent on pulling images that did not count against the timeout."""
     aftermath: Aftermath | None = None
     """None unless the scenario expects `workResumes` or `errorsStop`, and the run got as far as settling."""
+    format: int = RUN_FORMAT
 
     @cached_property
     def scenario_spec(self) -> RecordedSpec:
@@ -205,17 +208,6 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         if spec.nemesis:
             faults += self.faults[sum(entry.rounds for entry in spec.timeline) :]
         return faults
-
-    @property
-    def kinds_of_systems(self) -> dict[str, str]:
-        """The resource kind of each system, by the system's name.
-
-        Falls back on the scenario's spec if `kinds` is empty.
-        """
-        return self.kinds or {
-            str((manifest.get("metadata") or {}).get("name")): str(manifest.get("kind"))
-            for manifest in self.spec.get("systems") or ()
-        }
 
     @property
     def has_load(self) -> bool:
@@ -248,10 +240,15 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         name = str(system.get("name"))
         return name if name in self.members else f"{system.get('kind')}/{name}"
 
+    @property
+    def loaded_system(self) -> System[Any] | None:
+        """The declaration of the kind of the system under load. None without a load or a known kind."""
+        return SYSTEMS.get(self.kinds.get(self.system_under_load, ""))
+
     def get_system_spec(self, system: str) -> dict[str, Any]:
         """Returns the system's spec as it ran, or an empty dict if the record does not have it."""
         name = system.rpartition("/")[2]
-        kind = self.kinds_of_systems.get(system, "")
+        kind = self.kinds.get(system, "")
         for manifest in self.spec.get("systems") or ():
             if (manifest.get("metadata") or {}).get("name") == name and kind in ("", manifest.get("kind")):
                 return manifest.get("spec") or {}
@@ -265,7 +262,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         """
         if (self.spec.get("load") or {}).get("reads") == "serializable":
             return "reads: serializable"
-        system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
+        system = self.loaded_system
         if system is None:
             return ""
         return next(filter(None, map(system.checks.weak_reads, self._iter_specs_under_load())), "")
@@ -275,14 +272,14 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         """Whether a read may go to a copy that lacks an acknowledged write, by design."""
         if len(self.members.get(self.system_under_load, ())) == 1:
             return False
-        system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
+        system = self.loaded_system
         lag = system is not None and any(map(system.checks.copies_may_lag, self._iter_specs_under_load()))
         return lag or bool(self.weak_reads)
 
     @property
     def load_profile(self) -> LoadProfile:
         """The load profile of the system under load, or the default if there is no system of a known kind."""
-        system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
+        system = self.loaded_system
         return (
             DEFAULT_PROFILE
             if system is None
@@ -292,7 +289,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     @property
     def glossary(self) -> Sequence[tuple[str, str, str]]:
         """The glossary entries that are specific to the system under load."""
-        system = SYSTEMS.get(self.kinds_of_systems.get(self.system_under_load, ""))
+        system = self.loaded_system
         return () if system is None else system.display.glossary
 
     def _iter_specs_under_load(self) -> Iterator[dict[str, Any]]:
@@ -308,14 +305,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
 def write_record(directory: Path, record: RunRecord) -> None:
     """Writes `run.json` atomically."""
-    fields = msgspec.to_builtins(record)
-    if record.links is None:
-        del fields["links"]
-    if not record.links_unmeasured:
-        del fields["linksUnmeasured"]
-    if record.aftermath is None:
-        del fields["aftermath"]
-    replace_file(directory / RUN_FILE, msgspec.json.format(msgspec.json.encode(fields), indent=2))
+    replace_file(directory / RUN_FILE, msgspec.json.format(msgspec.json.encode(record), indent=2))
 
 
 def mask_secrets(record: RunRecord, secrets: ManifestSecrets, masker: Masker | None = None) -> RunRecord:
@@ -370,11 +360,12 @@ def _format_directory_hint(directory: Path) -> str:
 def read_record(directory: Path) -> RunRecord:
     """Reads a run's `run.json`, which has the scenario's spec and all facts except operations and events.
 
-    Raises RecordError if the file is missing or damaged.
+    Raises RecordError if the file is missing, damaged or from a later release.
     """
     path = directory / RUN_FILE
     try:
-        record = decode_stored(path.read_bytes(), RunRecord)
+        content, number = read_numbered(path)
+        record = decode_stored(content, RunRecord)
         read_spec(record.spec)  # So that a damaged spec is reported here, with the file's name.
     except FileNotFoundError as error:
         raise RecordError(
@@ -382,18 +373,7 @@ def read_record(directory: Path) -> RunRecord:
         ) from error
     except msgspec.DecodeError as error:
         raise RecordError(f"{path}: not the record of a run: {error}") from error
-    add_cache_mode(record.spec)
-    if record.early_end is None:
-        return msgspec.structs.replace(record, early_end=infer_early_end(record.reasons, record.faults))
-    return record
-
-
-def read_verdict(directory: Path) -> VerdictDocument | None:
-    """Reads `verdict.json`. Returns None if it is missing or damaged."""
-    try:
-        return decode_stored((directory / VERDICT_FILE).read_bytes(), VerdictDocument)
-    except (OSError, msgspec.DecodeError):
-        return None
+    return record if number == RUN_FORMAT else upgrade_record(record)
 
 
 def read_run_events(directory: Path) -> list[RunEvent]:
@@ -403,24 +383,22 @@ def read_run_events(directory: Path) -> list[RunEvent]:
     RecordError if any other line is not an event.
     """
     path = directory / EVENTS_FILE
-    return list(_decode_events(path)) if path.exists() else []
-
-
-def _decode_events(path: Path) -> Iterator[RunEvent]:
-    """Yields the events of an NDJSON file, upgraded to the current format.
-
-    Ignores an unfinished last line, and raises RecordError for any other invalid line.
-    """
-    lines = path.read_bytes().split(b"\n")
+    lines = path.read_bytes().split(b"\n") if path.exists() else []
+    events = []
     for number, line in enumerate(lines, start=1):
         if not line.strip():
             continue
         try:
-            yield with_earlier_facts(add_missing_weight(decode_stored(line, RunEvent)))
+            events.append(decode_event(line))
         except msgspec.DecodeError as error:
-            if number == len(lines):
-                return
-            raise RecordError(f"{path}, line {number}: not a run event: {error}") from error
+            if number < len(lines):
+                raise RecordError(f"{path}, line {number}: not a run event: {error}") from error
+    return add_capacities(events, lambda: read_record(directory))
+
+
+def decode_event(line: bytes) -> RunEvent:
+    """Decodes a line of `events.ndjson` to today's form. Raises msgspec.DecodeError."""
+    return upgrade_event(decode_stored(line, dict[str, Any]))
 
 
 def replace_file(path: Path, content: bytes) -> None:

@@ -1,7 +1,7 @@
 """The fields of a Scenario's spec that the judge reads, as typed values.
 
 The resource's own model cannot serve here. It validates by today's rules, and a stored run may have been
-written under those of an earlier release. These types check no rule, and ignore the fields that they do not
+written under other ones. These types check no rule, and ignore the fields that they do not
 know. Each default is what a missing field has always meant.
 """
 
@@ -192,23 +192,6 @@ def read_spec(spec: Mapping[str, Any]) -> RecordedSpec:
     Raises msgspec.ValidationError if a field has the wrong type.
     """
     return msgspec.convert(_drop_nulls(spec), RecordedSpec)
-
-
-def add_cache_mode(spec: Mapping[str, Any]) -> None:
-    """Upgrades, in place, the spec of a run from before `mitigator.cacheMode`, when every cache was stale.
-
-    Such a run is recognized by the field's absence, because a record has its systems' defaults.
-    """
-    mitigators = [
-        mitigator
-        for entry in (*(spec.get("systems") or ()), *(spec.get("changes") or ()))
-        if isinstance(mitigator := (entry.get("spec") or {}).get("mitigator"), dict)
-    ]
-    if any("cacheMode" in mitigator for mitigator in mitigators):
-        return
-    for mitigator in mitigators:
-        if mitigator.get("mode") == "act":
-            mitigator["cacheMode"] = "ttl"
 
 
 def read_expect_entry(entry: Mapping[str, Any]) -> ExpectEntry:

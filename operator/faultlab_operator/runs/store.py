@@ -19,7 +19,8 @@ import msgspec
 from faultlab.contract.run import RunSummary
 from faultlab_operator.common.times import format_time
 from faultlab_operator.errors import StorageError
-from faultlab_operator.runs.decoding import decode_stored
+from faultlab_operator.runs.decoding import decode_stored, refuse_later_format
+from faultlab_operator.runs.errors import LaterFormatError
 from faultlab_operator.runs.record import ARTIFACTS, replace_file
 
 log = logging.getLogger(__name__)
@@ -53,15 +54,18 @@ class RunStore:
     def open(self, summary: RunSummary) -> Path:
         """Returns the run's directory. If the run is new, creates the directory and writes the summary.
 
-        Raises StorageError if that fails.
+        Raises StorageError if that fails, or if a later release began the run.
         """
         path = self.get_run_path(summary.namespace, summary.name, summary.uid)
         try:
+            refuse_later_format(path)
             if not (path / SUMMARY_FILE).exists():
                 _make_directory(path)
                 _write_summary(path, summary)
         except OSError as error:
             raise StorageError.from_os_error(error, "the run's directory could not be made") from error
+        except LaterFormatError as error:
+            raise StorageError(str(error)) from error
         return path
 
     def find(self, namespace: str, name: str, uid: str | None) -> StoredRun | None:
@@ -79,6 +83,15 @@ class RunStore:
     def list_runs(self, namespace: str | None = None, name: str | None = None) -> list[StoredRun]:
         """Returns all runs, oldest first, optionally only those of one namespace or name."""
         return sorted(self._scan(f"{namespace or '*'}/{name or '*'}/*"), key=start_order_key)
+
+    def list_own_runs(self) -> list[StoredRun]:
+        """Returns the runs that this release may change and remove: all but those of a later release."""
+        runs = []
+        for run in self.list_runs():
+            with contextlib.suppress(LaterFormatError):
+                refuse_later_format(run.path)
+                runs.append(run)
+        return runs
 
     def write_final_summary(self, run: StoredRun, summary: RunSummary) -> None:
         """Replaces the run's summary with one that says how the run ended. Raises OSError."""

@@ -18,6 +18,7 @@ from faultlab_operator.errors import KubeError, NotFound, StorageError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
 from faultlab_operator.judge.unrecovered import describe_members
+from faultlab_operator.runs.decoding import read_verdict
 from faultlab_operator.runs.limits import BYTES_PER_OPERATION, transfer_timeout_s
 from faultlab_operator.runs.record import HISTORY_FILE
 from faultlab_operator.runs.store import RunStore
@@ -119,7 +120,7 @@ class KubernetesEnvironment:
                 hook.start()
             elif scenario.status.phase == "Check":
                 await hook.close(is_over=True)
-        document = run.read_verdict()
+        document = read_verdict(run.directory)
         faults = observation.observe_faults(scenario, cache, run.parsed_faults)
         if (scenario.status.phase or "Pending") != "Pending":
             run.diagnostics.observe(run.collector.systems, faults.values())

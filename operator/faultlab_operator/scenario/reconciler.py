@@ -21,6 +21,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, OperatorError, StorageError
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.kube.conditions import set_condition
+from faultlab_operator.runs.decoding import read_verdict
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.cleanup import clean_up
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
@@ -164,7 +165,7 @@ class ScenarioReconciler:
         status = scenario.status
         status.observed_generation = scenario.metadata.generation
         set_progress(status, step.progress, observed)
-        document = run.read_verdict() if step.progress.phase == "Done" else None
+        document = read_verdict(run.directory) if step.progress.phase == "Done" else None
         if step.progress.phase == "Done":
             set_verdict(status, step.progress, document, run.directory)
             status.report_url = build_report_url(

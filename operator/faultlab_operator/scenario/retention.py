@@ -2,7 +2,8 @@
 
 The limits apply to finished runs. A run in progress is never removed and comes on top (see
 `collection.capacity.make_room`), so the volume needs room for both. The newest finished run stays even if it
-alone exceeds the limit, because somebody is about to read it.
+alone exceeds the limit, because somebody is about to read it. The runs of a later release are neither
+counted nor changed.
 """
 
 import asyncio
@@ -20,7 +21,7 @@ from faultlab.masking.masker import Masker
 from faultlab_kube.objects import get_phase, get_status
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key, Settings
-from faultlab_operator.runs.record import read_verdict
+from faultlab_operator.runs.decoding import find_verdict
 from faultlab_operator.runs.store import RunStore, StoredRun, start_order_key
 from faultlab_operator.scenario.phases import estimate_duration_ms
 from faultlab_operator.scenario.resource import Scenario
@@ -101,7 +102,7 @@ def make_final_summary(run: StoredRun, scenario: Mapping[str, Any] | None, now: 
 
     A run that has neither is marked as Abandoned.
     """
-    document = read_verdict(run.path)
+    document = find_verdict(run.path)
     if scenario is not None and scenario["metadata"].get("uid") == run.summary.uid:
         status = get_status(scenario)
         return msgspec.structs.replace(
@@ -154,7 +155,7 @@ class RunRetention:
 
     async def prune(self) -> list[StoredRun]:
         """Records the end of finished runs, removes those beyond the limits, and returns the removed ones."""
-        stored = await asyncio.to_thread(self._store.list_runs)
+        stored = await asyncio.to_thread(self._store.list_own_runs)
         # Read before the cache, so a run that begins now is not among them.
         finished = [
             await self._record_end(run) for run in stored if not is_in_progress(run, self._get_scenario(run))

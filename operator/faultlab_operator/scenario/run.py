@@ -15,7 +15,8 @@ import msgspec
 from faultlab import __version__
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.pod_traffic import FaultTraffic, Link
-from faultlab.contract.run import FaultRecord, VerdictDocument
+from faultlab.contract.run import FaultRecord
+from faultlab.contract.run_files import RUN_FILE
 from faultlab.masking.manifests import ManifestSecrets
 from faultlab.masking.runs import RunMasker
 from faultlab_operator.common.pod_problems import (
@@ -43,8 +44,6 @@ from faultlab_operator.runs.limits import check_timeout_s
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
 from faultlab_operator.runs.record import (
     HISTORY_FILE,
-    RUN_FILE,
-    VERDICT_FILE,
     MachineCpu,
     get_history_bytes,
     mask_secrets,
@@ -362,13 +361,6 @@ class OngoingRun:
     def history_collected(self) -> bool:
         """Whether the history file exists in the run's directory."""
         return (self.directory / HISTORY_FILE).exists()
-
-    def read_verdict(self) -> VerdictDocument | None:
-        """Returns the judge's verdict, or None if it has not been written yet."""
-        try:
-            return msgspec.json.decode((self.directory / VERDICT_FILE).read_bytes(), type=VerdictDocument)
-        except FileNotFoundError:
-            return None
 
     def prepare_judge(self) -> JudgeProcess:
         """Returns the judge's process, and starts it on the first call. It waits for `start_judge`."""

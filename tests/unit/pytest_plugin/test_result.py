@@ -20,7 +20,8 @@ def result(verdict: Any, *reasons: str, evidence: Any = None) -> Result:
     counts = OperationCounts(1, 0, 0)
     unmeasured = dict.fromkeys(("failover_ms", "unavailability_ms", "leader_before", "leader_after"))
     rest: Any = {"terms": (), "faults": (), "started_at": "", "ended_at": "", "versions": {}, **unmeasured}
-    document = VerdictDocument(verdict, reasons, "cut", "ns", "embedded", 1, counts, checks=(check,), **rest)
+    rest |= {"scenario": "cut", "namespace": "ns", "world": "embedded", "seed": 1, "lesson": None}
+    document = VerdictDocument(verdict=verdict, reasons=reasons, operations=counts, checks=(check,), **rest)
     return Result(document, Path("/results/cut"))
 
 

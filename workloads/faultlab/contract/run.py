@@ -25,6 +25,13 @@ Phase = Literal[
 ]
 Verdict = Literal["Pass", "Fail", "Inconclusive"]
 
+RUN_FORMAT: Final = 1
+"""The `format` of `run.json` and `verdict.json`, which also covers the run's other files.
+
+Raise it when a change needs more than a new field with a default, and add a step to the operator's
+`runs/upgrade`.
+"""
+
 SIMULATION: Final = "simulation"
 """The `world` of a run in virtual time; only its verdict is stamped in real time."""
 
@@ -54,8 +61,8 @@ class RunEvent(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     digest: str | None = None
     incarnation: str | None = None
     detail: str | None = None
-    weight: Weight | None = None
-    """None in files of the first release only; `faultlab.contract.wording` knows what they mean."""
+    weight: Weight = msgspec.field(default_factory=lambda: "news")
+    """Always in the file: `omit_defaults` does not omit the result of a factory."""
     clocks: Stamp | None = None
     """The logical clocks of a member's event, if it has any."""
     facts: dict[str, Any] | None = None
@@ -154,7 +161,7 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     """The chosen effect, as in "cuts demo-0 | demo-1,demo-2 (isolate)"."""
     began_at: str | None = None
     """The earliest time at which it can have acted on any target; `injected_at` is when all agents had
-    confirmed it. None in simulations and in runs of earlier releases."""
+    confirmed it. None if not measured, as in simulations."""
     onsets: dict[str, str] = {}
     """The earliest such time for each member. A target that never reached the failpoint `when` is absent."""
     when: str = ""
@@ -178,7 +185,7 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     leader: str | None = None
     """The leader when the targets were chosen."""
     spec: dict[str, Any] = {}
-    """The spec of its resource; empty in simulations and in runs of earlier releases."""
+    """The spec of its resource; empty if not recorded."""
     containers: dict[str, str] = {}
     """The container that it hit, by the name of each target that has several."""
     spared_containers: dict[str, tuple[str, ...]] = {}
@@ -190,17 +197,17 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     exempt_networks: tuple[str, ...] = ()
     """The cluster's own addresses among `external_networks`."""
     pods: tuple[str, ...] | None = None
-    """The pods that the fault acted on. None in runs of earlier releases."""
+    """The pods that the fault acted on. None if not recorded."""
     replacement: Replacement | None = None
     """Which pods went and which followed, for a fault that replaces pods."""
     power_failures: tuple[PowerFailure, ...] = ()
-    """What each pod lost to a DiskFault with `loseUnsynced`. Empty in runs of earlier releases."""
+    """What each pod lost to a DiskFault with `loseUnsynced`. Empty if not measured."""
     http: HttpCounts | None = None
     """The requests that an HttpFault met. None if no relay reported."""
     members: tuple[str, ...] = ()
-    """The selected members that existed during a partition. Empty in runs of earlier releases."""
+    """The selected members that existed during a partition. Empty if not recorded."""
     refusal: str = ""
-    """The reason for which no target was chosen, such as `NoChildProcess`. Empty in earlier releases."""
+    """The reason for which no target was chosen, such as `NoChildProcess`."""
 
     @property
     def onset(self) -> str | None:
@@ -222,7 +229,7 @@ class CheckRecord(msgspec.Struct, frozen=True, rename="camel"):
     evidence: Any = None
     """The evidence for a `fail`: the offending operations or events, in full."""
     check: str = ""
-    """The check's declared name; `name` is for display. Earlier releases lack this field and the rest."""
+    """The check's declared name; `name` is for display."""
     anomaly: str | None = None
     """Set if the scenario expects a violation: then `pass` means that it occurred, or was prevented."""
     part: str | None = None
@@ -268,7 +275,7 @@ class PartRecord(msgspec.Struct, frozen=True, rename="camel"):
     """The reason, as a clause."""
     happened: str
     lock: LockResult | None = None
-    """The figures behind `happened`, if the part is a lock. None in verdicts of earlier releases."""
+    """The figures behind `happened`, if the part is a lock. None if not measured."""
 
 
 class HeatRow(msgspec.Struct, frozen=True, rename="camel"):
@@ -408,16 +415,17 @@ class ServiceRecord(msgspec.Struct, frozen=True, rename="camel"):
     recovery_ms: float | None = None
     """The longest time from a heal until the service was back to normal."""
     users: UserCounts | None = None
-    """None if no user started, and in runs of earlier releases."""
+    """None if no user started, or if not measured."""
     exceptions: tuple[ExceptionRecord, ...] = ()
     """The most frequent first."""
     connections: tuple[ConnectionFigures, ...] = ()
-    """Empty in runs of earlier releases."""
+    """Empty if not measured."""
 
 
-class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
+class VerdictDocument(msgspec.Struct, frozen=True, rename="camel", kw_only=True):
     """`verdict.json`."""
 
+    format: int = RUN_FORMAT
     verdict: Verdict
     reasons: tuple[str, ...]
     scenario: str
@@ -457,7 +465,7 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     tables: tuple[TableRecord, ...] = ()
     """The measurement tables of the run's systems."""
     headline: tuple[str, ...] = ()
-    """The two sentences to read first: what was done, and what came of it. Empty in earlier releases."""
+    """The two sentences to read first: what was done, and what came of it. May be empty."""
     leader_title: str = "leader"
     """The title of `leader_before` and `leader_after`: `directory leader` in a ShardedStore."""
     programs: dict[str, str] = {}
@@ -471,12 +479,12 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     """The reason, if `abortWhen` ended the run early. It is also the first of `reasons`."""
     cpu: tuple[PeriodCpu, ...] = ()
     """Measured if the scenario expects a figure or the steady state."""
-    lesson: Summary | None = None
-    """The verdict's summary. None in verdicts of earlier releases."""
+    lesson: Summary
+    """The verdict's summary."""
     doubts: tuple[str, ...] = ()
     """The names of the doubts among the `reasons`, as docs/inconclusive.md lists them."""
     traffic: tuple[FaultTraffic, ...] = ()
-    """What each fault met. Empty in simulations and in runs of earlier releases."""
+    """What each fault met. Empty if not measured, as in simulations."""
     timed_out_before_faults: bool | msgspec.UnsetType = msgspec.UNSET
     """Whether the scenario's `timeout` ended the run. Only present with the doubt `notStarted`."""
     failover_at_most_ms: float | None = None
@@ -514,7 +522,7 @@ class RunSummary(msgspec.Struct, frozen=True, rename="camel"):
     files: dict[str, int] = {}
     """The artifacts that are there, with their sizes in bytes."""
     lesson: Summary | None = None
-    """None until the run has ended with a verdict file, and for runs that an earlier release ended."""
+    """None until the run has ended with a verdict file, or if not recorded."""
 
 
 class RunList(msgspec.Struct, frozen=True):

@@ -1,7 +1,9 @@
-"""The names of the files with a run's diagnostics, which operator and command line share."""
+"""The names of the files of a run that operator and command line share."""
 
 from typing import Final
 
+RUN_FILE: Final = "run.json"
+VERDICT_FILE: Final = "verdict.json"
 CONTAINERS_FILE: Final = "containers.json"
 LOGS_FILE: Final = "logs.json"
 RESPONSES_FILE: Final = "responses.json"

@@ -86,7 +86,6 @@ def _render_diagram(result: JudgedRun) -> str:
     """Draws the messages that show a failure, or otherwise the first messages of the load."""
     summary = result.verdict.lesson
     shows_failure = result.verdict.verdict == "Fail" and result.scene.messages
-    assert summary
     scene = result.scene if shows_failure else build_overview(result.record)
     facts = {
         "drawn": "only the messages that show it" if shows_failure else "the first messages of the load",

@@ -10,7 +10,6 @@ from faultlab.contract.summary import Tone
 from faultlab.history import Operation
 from faultlab_course.cli.maelstrom.latency import draw_latency_charts
 from faultlab_operator.common.presentation import MAX_TILES, classify_harm, get_check_state
-from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.report import charts
 from faultlab_operator.report.page import render_page
 from faultlab_operator.report.sections import CheckView
@@ -57,7 +56,7 @@ def render_report(
     `proof` and `totals` are the verdict's tables. `questions` has each check's question, `drawing` is the
     checker's text diagram, and `logs` has the lines of each node.
     """
-    summary = get_summary(verdict)
+    summary = verdict.lesson
     buckets = bucket_operations(operations)
     end_s = max(buckets.end_s, buckets.start_s + 1)
     clipped_bands = tuple(Band(band.start_s, min(band.end_s, end_s), band.label) for band in bands)

@@ -8,12 +8,13 @@ from typing import Final
 import msgspec
 from aiohttp import web
 
+from faultlab.contract.run_files import RUN_FILE
 from faultlab.contract.web_ui import Difference, Differences
 from faultlab_operator.http.artifacts import is_name
 from faultlab_operator.http.web_ui.child import TIMEOUT_S, ChildFailed, run_module
 from faultlab_operator.replay.proofs import read_proofs
+from faultlab_operator.runs.decoding import read_verdict
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import RUN_FILE, read_verdict
 from faultlab_operator.runs.store import RunStore, StoredRun
 
 MAX_CONCURRENT_BUILDS: Final = 2
@@ -55,7 +56,10 @@ class ReplayHandlers:
     async def get_differences(self, request: web.Request) -> web.Response:
         """Serves the settings in which the run differs from the run that the query's `from` names."""
         runs = await self._find(request.query.get("from", "")), await self._find(request.match_info["uid"])
-        changes = await asyncio.to_thread(_compare_settings, *(run.path for run in runs))
+        try:
+            changes = await asyncio.to_thread(_compare_settings, *(run.path for run in runs))
+        except RecordError as error:
+            raise web.HTTPUnprocessableEntity(text=f"the run cannot be read: {error}\n") from error
         return web.Response(body=msgspec.json.encode(changes), content_type="application/json")
 
     async def _find(self, uid: str) -> StoredRun:

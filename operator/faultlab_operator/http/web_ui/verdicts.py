@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from faultlab.contract.run import VerdictDocument
 from faultlab.contract.web_ui import Run
 from faultlab_operator.replay.view_model import add_verdict
-from faultlab_operator.runs.record import read_verdict
+from faultlab_operator.runs.decoding import find_verdict
 from faultlab_operator.runs.store import RunStore
 
 
@@ -30,7 +30,7 @@ class VerdictCache:
         read = self._reads.get(run.id)
         if read is None:
             directory = self._store.get_run_path(run.namespace, run.name, run.id)
-            read = self._reads[run.id] = asyncio.create_task(asyncio.to_thread(read_verdict, directory))
+            read = self._reads[run.id] = asyncio.create_task(asyncio.to_thread(find_verdict, directory))
             read.add_done_callback(lambda _: self._on_read())
         if not read.done() or (verdict := read.result()) is None:
             return run

@@ -108,7 +108,7 @@ def _select_suspect_errors(
     errors: Sequence[LoggedError], run: RecordedRun, verdict: VerdictDocument
 ) -> Sequence[LoggedError]:
     """Returns the errors without those that the system logs under a fault even if it copes."""
-    kinds = run.record.kinds_of_systems.values()
+    kinds = run.record.kinds.values()
     if not any(SYSTEMS[kind].topology.selects for kind in kinds if kind in SYSTEMS):
         # The lab's own systems log every peer that a fault cuts off, and their checks name the real cause.
         errors = [error for error in errors if error.frame]

@@ -63,7 +63,7 @@ def find_fenced_members(fault: FaultRecord, record: RunRecord, events: Iterable[
 
     All of `events` count, whatever their time.
     """
-    system = SYSTEMS.get(record.kinds_of_systems.get(find_system_hit_by(fault, record), ""))
+    system = SYSTEMS.get(record.kinds.get(find_system_hit_by(fault, record), ""))
     if system is None:
         return set()
     fenced: set[str] = set()

@@ -40,7 +40,7 @@ def make_room(store: RunStore, settings: Settings, size: int) -> None:
     """
     if not settings.keep_bytes // 2 < size <= get_max_history_bytes(settings):
         return
-    finished = [run for run in store.list_runs() if run.summary.ended_at is not None]
+    finished = [run for run in store.list_own_runs() if run.summary.ended_at is not None]
     while sum(run.size for run in finished) + size > get_max_history_bytes(settings):
         store.remove(finished.pop(0))
 

@@ -11,7 +11,8 @@ from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, Ver
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs import job_summary, junit
 from faultlab_cli.runs.ci import JOB_SUMMARY_VARIABLE, CiReports
-from faultlab_operator.judge.summary.stored import get_summary
+
+from tests.support.stored_runs import read_without_summary
 
 HELD = CheckRecord("leaderChanged", "pass", 2, 1500.0, "demo-1 took over")
 BROKEN = CheckRecord("linearizable", "fail", 9, 20.0, "no order | <for> x", evidence={"key": "\x00x"})
@@ -21,7 +22,7 @@ OUT = Path("results/s-1")
 
 
 def verdict(**changes: Any) -> VerdictDocument:
-    document = VerdictDocument(
+    document = read_without_summary(
         verdict="Fail",
         reasons=(
             "linearizable: no order | <for> x",
@@ -46,7 +47,7 @@ def verdict(**changes: Any) -> VerdictDocument:
         notes=("The machine is slow.",),
         story=("The machine is slow.", "demo was there before.", "At 5 s demo-0 was cut off.", "More."),
     )
-    return msgspec.structs.replace(document, **changes)
+    return read_without_summary(document, **changes)
 
 
 def suite(content: bytes) -> ElementTree.Element:
@@ -96,11 +97,11 @@ def test_long_evidence_is_cut_and_says_where_the_rest_is() -> None:
 
 
 def test_two_sentences_say_what_was_done_and_what_came_of_it() -> None:
-    assert get_summary(verdict(headline=("Done.", "Result."))).remarks == ("Done.", "Result.")
+    assert verdict(headline=("Done.", "Result.")).lesson.remarks == ("Done.", "Result.")
 
 
 def test_a_verdict_without_a_headline_is_summed_up_by_the_start_of_its_story() -> None:
-    assert get_summary(verdict()).remarks == ("demo was there before.", "At 5 s demo-0 was cut off.")
+    assert verdict().lesson.remarks == ("demo was there before.", "At 5 s demo-0 was cut off.")
 
 
 def test_the_summary_has_verdict_checks_and_what_kept_the_run_from_counting() -> None:

@@ -24,6 +24,7 @@ from faultlab_operator.judge.doubts import LOAD_STOOD_STILL, SLOW_WARM_UP
 from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome
 
 from tests.support.sentences import Mentioning, assert_mentions, find_mention
+from tests.support.stored_runs import read_without_summary
 from tests.unit.cli.runs.test_run import VERDICT
 
 FOLDER = Path("results/demo-20260101-100000")
@@ -214,6 +215,7 @@ def test_a_run_that_never_started_has_one_reason_one_remedy_and_no_checks(timed_
         namespace="b",
         timed_out_before_faults=timed_out,
     )
+    verdict = read_without_summary(verdict)
     text = " ".join(" ".join(screen(verdict)).split())
     assert (text.count("Reason"), text.count("Remedy"), text.count("failover")) == (1, 1, 0)
     assert more_time in text.partition("Remedy")[2]

@@ -13,10 +13,11 @@ from faultlab.contract.run import (
     LiveView,
     MemberView,
     OperationCounts,
-    VerdictDocument,
 )
 from faultlab_cli.runs.live import LiveScreen
 from faultlab_cli.runs.summary import print_verdict
+
+from tests.support.stored_runs import read_without_summary
 
 NOW = "2026-01-01T10:00:00.000000Z"
 
@@ -105,7 +106,7 @@ def test_the_panel_is_shown_before_anything_has_started() -> None:
 
 def test_the_verdict_shows_reasons_numbers_checks_and_where_the_report_is(tmp_path: Path) -> None:
     console, out = _console()
-    verdict = VerdictDocument(
+    verdict = read_without_summary(
         verdict="Fail",
         reasons=("a read was stale",),
         scenario="s",

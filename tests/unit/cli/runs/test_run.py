@@ -30,6 +30,7 @@ SCENARIO: dict[str, Any] = {
 SCENARIOS = "/apis/faultlab.dev/v1alpha1/namespaces/ns/scenarios"
 LIVE = "v1/namespaces/ns/scenarios/s/live"
 VERDICT = {
+    "lesson": {"title": "s", "tone": "broken", "happened": "An expectation was not met."},
     "verdict": "Fail",
     "reasons": [],
     "scenario": "s",

@@ -13,13 +13,14 @@ from faultlab.contract.run import (
     RunEvent,
     VerdictDocument,
 )
-from faultlab.contract.summary import Figure
+from faultlab.contract.run_files import VERDICT_FILE
+from faultlab.contract.summary import Figure, Summary
 from faultlab.history.events import Event, write_events
 from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_course import catalogue
 from faultlab_course.real_runs.scenarios import build_lesson_manifest
 from faultlab_operator.overrides import fill_defaults
-from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, VERDICT_FILE, RunRecord, write_record
+from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, write_record
 
 LESSON = "async-failover"
 OLD, NEW, THIRD = "demo-db-0", "demo-db-1", "demo-db-2"
@@ -47,7 +48,7 @@ def write_run(directory: Path, **verdict: Any) -> Path:
     )  # fmt: skip
     record = RunRecord(
         name, "lab", "embedded", 1, at(-5), spec, faults=faults, members={"demo": (OLD, NEW, THIRD)},
-        load_started_at=at(0),
+        kinds={"demo": "ReplicatedStore"}, load_name="demo", load_started_at=at(0),
     )  # fmt: skip
     write_record(directory, record)
     events = [_event(-4, member, "Started", "starts", role="replica") for member in (OLD, NEW, THIRD)]
@@ -58,8 +59,10 @@ def write_run(directory: Path, **verdict: Any) -> Path:
     write_events(directory / HISTORY_FILE, _history())
     figures = (Figure("writesLost", "Writes lost", len(LOST)), Figure("splitBrain", "Two leaders", 0, "ms"))
     passed = VerdictDocument(
-        "Pass", (), name, "lab", "embedded", 1, OperationCounts(7, 1, 0), None, None, OLD, NEW, (), faults,
-        (CheckRecord("kept", "pass", 7, 0, figures=figures),), at(-5), at(20), {},
+        verdict="Pass", reasons=(), scenario=name, namespace="lab", world="embedded", seed=1,
+        operations=OperationCounts(7, 1, 0), failover_ms=None, unavailability_ms=None, leader_before=OLD,
+        leader_after=NEW, terms=(), faults=faults, started_at=at(-5), ended_at=at(20), versions={},
+        checks=(CheckRecord("kept", "pass", 7, 0, figures=figures),), lesson=Summary(name, "held", ""),
         programs={"demo": "postgres 18.6"},
     )  # fmt: skip
     (directory / VERDICT_FILE).write_bytes(msgspec.json.encode(msgspec.structs.replace(passed, **verdict)))

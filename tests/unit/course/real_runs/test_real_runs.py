@@ -13,6 +13,7 @@ import pytest
 
 from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.run import CheckRecord, CutEdge, RunEvent
+from faultlab.contract.run_files import VERDICT_FILE
 from faultlab.contract.summary import Figure
 from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.world import contexts
@@ -22,7 +23,7 @@ from faultlab_course.errors import CourseError
 from faultlab_course.real_runs.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
 from faultlab_course.real_runs.stored import read_lesson_run
 from faultlab_course.run import Message, Run, Step
-from faultlab_operator.runs.record import EVENTS_FILE, VERDICT_FILE, read_record, write_record
+from faultlab_operator.runs.record import EVENTS_FILE, read_record, write_record
 
 from tests.support import ROOT
 from tests.support.platforms import needs_linux

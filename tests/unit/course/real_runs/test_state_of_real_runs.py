@@ -461,7 +461,7 @@ def make_power_failure(member: str, events: list[RunEvent], lost: int) -> Finish
     writes = [operation(at * S - MS, at * S, "append", f"{at},", None, member) for at in (1, 2, 3, 4, 9)]
     figures = [Figure("writesLost", "", lost)]
     check = SimpleNamespace(check="ordersFinished", result="pass", damage=lost or None, figures=figures)
-    verdict = cast("Any", SimpleNamespace(checks=[check], lesson=None))
+    verdict = cast("Any", SimpleNamespace(checks=[check], lesson=SimpleNamespace(figures=())))
     return FinishedRun({}, (member,), writes, events, (S, 9 * S), verdict, faults)
 
 

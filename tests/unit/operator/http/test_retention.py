@@ -11,12 +11,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from faultlab.contract.run import OperationCounts, RunSummary, VerdictDocument
+from faultlab.contract.run import RUN_FORMAT, OperationCounts, RunSummary, VerdictDocument
+from faultlab.contract.summary import Summary
 from faultlab_operator.common.times import format_time
 from faultlab_operator.errors import StorageError
 from faultlab_operator.runs.record import replace_file
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario import retention
+from faultlab_operator.scenario.collection.capacity import make_room
 from faultlab_operator.scenario.retention import RetentionLimits, RunRetention, select_expired
 
 from tests.support.polling import until
@@ -129,8 +131,10 @@ async def test_a_run_that_ended_while_the_operator_was_down_has_its_verdict(lab:
     """The operator was killed after the judge wrote; when it is back the Scenario is gone."""
     path = lab.keep("run", "one", ended_at=None, verdict=None, phase="Pending")
     document = VerdictDocument(
-        "Pass", (), "run", "lab", "embedded", 1, OperationCounts(5, 0, 1), 812.0, None, "a", "b", (1,), (),
-        (), format_time(NOW), format_time(NOW + timedelta(minutes=1)), {},
+        verdict="Pass", reasons=(), scenario="run", namespace="lab", world="embedded", seed=1,
+        operations=OperationCounts(5, 0, 1), failover_ms=812.0, unavailability_ms=None, leader_before="a",
+        leader_after="b", terms=(1,), faults=(), checks=(), started_at=format_time(NOW), versions={},
+        ended_at=format_time(NOW + timedelta(minutes=1)), lesson=Summary("run", "held", ""),
     )  # fmt: skip
     replace_file(path / "verdict.json", msgspec.json.encode(document))
     restarted = make_lab(lab.services.settings.data_dir, **ROOMY)
@@ -155,6 +159,27 @@ async def test_a_folder_without_a_readable_summary_is_still_bounded(tmp_path: Pa
     assert "broken" in kept(lab)
     assert (path / "history.ndjson").exists()
     assert len(kept(lab)) == 1
+
+
+@pytest.mark.parametrize("name", ["run.json", "verdict.json"])
+async def test_a_run_of_a_later_release_is_listed_but_neither_changed_nor_removed(
+    tmp_path: Path, name: str
+) -> None:
+    lab = make_lab(tmp_path, **{**ROOMY, "keep_runs": 1})
+    paths = [lab.keep("run", "ended", minutes=0), lab.keep("run", "open", minutes=1, ended_at=None)]
+    for path in paths:
+        (path / name).write_bytes(msgspec.json.encode({"format": RUN_FORMAT + 1}))
+    for minutes, uid in enumerate(("c", "d"), start=2):
+        lab.keep("run", uid, minutes=minutes)
+    before = [(path / "summary.json").read_bytes() for path in paths]
+    await RunRetention(lab.services, lab.store).prune()
+    assert kept(lab) == ["ended", "open", "d"]
+    assert [(path / "summary.json").read_bytes() for path in paths] == before
+
+    make_room(lab.store, replace(lab.services.settings, keep_bytes=2), 3)
+    assert kept(lab) == ["ended", "open"]
+    with pytest.raises(StorageError, match="later release"):  # The operator does not resume it.
+        lab.store.open(lab.store.list_runs()[1].summary)
 
 
 def test_strangers_files_in_the_data_directory_are_left_alone(lab: Lab, tmp_path: Path) -> None:

@@ -7,11 +7,11 @@ from typing import Any
 
 import msgspec
 
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord, RunEvent
 from faultlab.history.events import Event, write_events
 from faultlab_operator.common.times import format_wall_ns, parse_wall_ns
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, write_record
+from faultlab_operator.runs.upgrade.events import upgrade_event
 
 START = parse_wall_ns("2026-01-31T12:00:00.000000Z")
 MEMBERS = tuple(f"demo-{index}" for index in range(5))
@@ -69,17 +69,8 @@ class Sample:
         """Adds an event to the run."""
         fields.setdefault("source", "member")
         fields.setdefault("message", f"{type_} {fields.get('subject', '')}")
-        self.events.append(
-            with_earlier_facts(
-                RunEvent(
-                    id=len(self.events) + 1,
-                    wall_time=format_wall_ns(START + at_ns),
-                    type=type_,
-                    time_ns=at_ns,
-                    **fields,
-                )
-            )
-        )
+        times = {"wallTime": format_wall_ns(START + at_ns), "timeNs": at_ns}
+        self.events.append(upgrade_event({"id": len(self.events) + 1, "type": type_, **times, **fields}))
 
 
 def sample(seed: int = 1, rate: int = 400) -> Sample:
@@ -127,6 +118,7 @@ def _record() -> RunRecord:
         client_sides={"raft-fault-1": (cut, rest)},
         load_started_at=at(0),
         history_complete=True,
+        format=0,  # So that the reader derives `kinds` from whatever spec a test sets.
         versions={"faultlab": "0.1.0", "python": "3.11.2"},
     )
 

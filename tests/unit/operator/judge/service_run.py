@@ -102,5 +102,5 @@ def _record(spec: dict[str, Any]) -> RunRecord:
     }
     return RunRecord(
         "shop", "faultlab", "embedded", 1, at(-S), whole, phases, (fault,),
-        members={"shop": PODS}, load_started_at=at(0), history_complete=True,
+        members={"shop": PODS}, load_started_at=at(0), history_complete=True, format=0,
     )  # fmt: skip

@@ -60,6 +60,7 @@ def split_brain() -> Sample:
             client_sides={"redis-fault-1": (cut, rest)},
             load_started_at=at(0),
             history_complete=True,
+            load_name="redis",
         )
     )
     _members_say(made)

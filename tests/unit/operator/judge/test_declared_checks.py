@@ -12,7 +12,6 @@ from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_declarat
 from faultlab_operator.judge.checks import general
 from faultlab_operator.judge.expectations import list_anomaly_names, list_check_names
 from faultlab_operator.judge.invariants import INVARIANTS, InvariantResult, Scope
-from faultlab_operator.judge.legacy_verdicts import upgrade_verdict
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import (
@@ -25,6 +24,7 @@ from faultlab_operator.systems.contract import (
 )
 
 from tests.support.sentences import assert_mentions
+from tests.support.stored_runs import read_without_summary
 from tests.unit.operator.judge.sample import SPEC, S
 from tests.unit.operator.judge.short_run import judged, short_run
 
@@ -172,11 +172,9 @@ def test_a_record_of_an_earlier_release_gets_the_fields_from_its_name(
     name: str, result: Any, message: str, fields: dict[str, Any], violated: bool, verdict: VerdictDocument
 ) -> None:
     old = CheckRecord(name, result, 1, 0.0, message)
-    verdict = replace(verdict, checks=(old,))
-    (record,) = upgrade_verdict(verdict).checks
+    (record,) = read_without_summary(verdict, checks=(old,)).checks
     assert record == replace(record, **fields)
     assert (record.damage is not None) == violated
-    assert upgrade_verdict(upgrade_verdict(verdict)) == upgrade_verdict(verdict)
 
 
 @pytest.mark.parametrize("skews", [(1.0, 2.0), (2.0, 1.0)])

@@ -13,7 +13,6 @@ from faultlab.history.operations import CAS_MISMATCH
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.story.faults import describe_onset
-from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.judge.windows import find_fault_windows, select_during_fault
 from faultlab_operator.report.page import render_report
 
@@ -100,7 +99,7 @@ def test_before_a_fault_is_confirmed_failures_count_for_it_and_successes_do_not(
     )
     verdict = recounted(made, tmp_path)
     assert_mentions(verdict.headline[1], f"{failed} of {failed}", "demo-4", "0 of 80")
-    figures = {figure.name: figure.value for figure in get_summary(verdict).figures}
+    figures = {figure.name: figure.value for figure in verdict.lesson.figures}
     assert (figures["operationsServed"], figures["operationsRefused"]) == (80, failed)
 
 

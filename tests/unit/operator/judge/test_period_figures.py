@@ -7,7 +7,6 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent
 from faultlab.history.operations import Operation, Outcome
 from faultlab_operator.judge.figures.bounds import FigureChecks, find_period_errors
@@ -16,6 +15,7 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
+from faultlab_operator.runs.upgrade.events import add_facts
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.raft.client_checks import check_counted_once, check_no_foreign_writes
 
@@ -31,7 +31,7 @@ def op(f: str, value: Any = None, outcome: Outcome = "ok", start_ms: int = 0, to
 
 
 def sample(second: int, member: str, term: int = 2, life: str = "a", **counters: int) -> RunEvent:
-    return with_earlier_facts(
+    return add_facts(
         RunEvent(
             1,
             at(second),

@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-import msgspec
 import pytest
 
 from faultlab.contract.run import CheckRecord, FaultRecord
@@ -10,9 +9,9 @@ from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.summary.figures import rank_figures
 from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome
-from faultlab_operator.judge.summary.stored import get_summary
 
 from tests.support.sentences import assert_mentions, find_mention
+from tests.support.stored_runs import read_without_summary
 from tests.unit.operator.judge.sample import SPEC, S, at, sample
 from tests.unit.operator.judge.short_run import recounted, short_run
 from tests.unit.operator.judge.split_brain import split_brain
@@ -154,6 +153,6 @@ def test_a_verdict_of_an_earlier_release_is_amber_too(tmp_path: Path):
         CheckRecord(record.name, record.result, record.operations, 0.0, record.message)
         for record in verdict.checks
     ]
-    summary = get_summary(msgspec.structs.replace(verdict, lesson=None, checks=tuple(bare)))
+    summary = read_without_summary(verdict, checks=tuple(bare)).lesson
     assert summary.tone == "shown"
     assert_mentions(summary.happened, "intended", WRITES_KEPT.violated)

@@ -2,9 +2,9 @@
 
 import msgspec
 
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
 from faultlab.contract.sharding import LoadSample
+from faultlab_operator.runs.upgrade.events import add_facts
 
 S = 1_000_000_000
 NODES = 4
@@ -19,7 +19,7 @@ def hot_store(*, mitigated: bool, shards: int = 16, until_s: int = 26, hot_from_
 
     def emit(kind: str, at_ns: int, message: str, detail: str | None = None) -> None:
         number = len(events) + 1
-        event = with_earlier_facts(
+        event = add_facts(
             RunEvent(number, "", "member", kind, f"store-0 {message}", at_ns, "store-0", detail=detail)
         )
         events.append(event)

@@ -8,14 +8,15 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from faultlab_operator.api import Scenario
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report import comparison
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.comparison import render_comparison
+from tests.support.stored_runs import read_without_summary
 from tests.unit.operator.judge.sample import Sample, sample
 
 
@@ -63,7 +64,7 @@ def test_of_a_servers_own_configuration_the_changed_lines_are_shown() -> None:
 def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> None:
     before, after = judged(sample(), tmp_path / "one"), judged(sample(), tmp_path / "other")
     # Verdicts of an earlier release, whose failover is no figure.
-    old = msgspec.structs.replace(before.verdict, lesson=None)
+    old = read_without_summary(before.verdict)
     before = before._replace(verdict=old)
     after = after._replace(verdict=msgspec.structs.replace(old, failover_ms=4321.0, verdict="Fail"))
     page = render_comparison(before, after)

@@ -9,7 +9,6 @@ import msgspec
 import pytest
 from rich.console import Console
 
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import HeatMap, HeatMark, HeatRow, RunEvent
 from faultlab_cli.runs.heat import print_heat
 from faultlab_operator.judge.linearizability import run_faultlab_checker
@@ -19,6 +18,7 @@ from faultlab_operator.report import comparison
 from faultlab_operator.report.heat import draw_heat_map as drawn
 from faultlab_operator.report.page import render_report
 from faultlab_operator.report.time_axis import TimeAxis
+from faultlab_operator.runs.upgrade.events import add_facts
 from faultlab_operator.systems.sharding.heat import MAX_COLUMNS, MAX_MARKS, MAX_SHARDS, build_heat_map
 
 from tests.support.comparison import render_comparison
@@ -81,7 +81,7 @@ def test_decisions_are_marked_where_they_were_made_and_only_the_most_significant
         (13, "shard 3", "The split o"),
     ]
     moves = [
-        with_earlier_facts(
+        add_facts(
             RunEvent(
                 900 + at, "", "member", "MoveDone", f"store-0 says that move {at} is done", at * S, "store-0"
             )

@@ -24,6 +24,7 @@ from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.view_model import add_verdict
 from faultlab_operator.report.page import render_report
 
+from tests.support.stored_runs import read_without_summary
 from tests.unit.operator.judge.short_run import short_run
 
 COMMAND = "faultlab run a-scenario-with-a-long-name --set replication=quorum --set load.users=30 --set a=b"
@@ -116,8 +117,8 @@ def test_the_reasons_of_a_fail_come_between_what_happened_and_its_cause(
 def test_a_verdict_without_a_summary_or_a_failover_is_shown_without_gaps(
     run: RecordedRun, verdict: VerdictDocument, view: View
 ) -> None:
-    old = replace(
-        verdict, lesson=None, headline=("It was cut off.",), failover_ms=None, unavailability_ms=None
+    old = read_without_summary(
+        verdict, headline=("It was cut off.",), failover_ms=None, unavailability_ms=None
     )
     text = view(run, old)
     assert "It was cut off." in text
@@ -127,7 +128,7 @@ def test_a_verdict_without_a_summary_or_a_failover_is_shown_without_gaps(
 def test_an_anomaly_of_an_earlier_release_is_known_by_its_name(
     run: RecordedRun, verdict: VerdictDocument
 ) -> None:
-    old = replace(verdict, lesson=None, checks=(CheckRecord("anomaly staleRead", "pass", 9, 0.0),))
+    old = read_without_summary(verdict, checks=(CheckRecord("anomaly staleRead", "pass", 9, 0.0),))
     assert "! anomaly staleRead" in terminal(run, old)
     assert "! anomaly staleRead" in report(run, old)
     assert "| anomaly staleRead | 🟠 shown |" in summary(run, old)

@@ -14,17 +14,17 @@ import yaml
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.contract.web_ui import Change, Mark, Slice, Tick
 from faultlab.history.events import Event
-from faultlab_operator.api import Scenario
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
-from faultlab_operator.judge.summary.stored import get_summary
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report.embedded_replay import EmbeddedReplay, Recording, embed_replay
 from faultlab_operator.report.page import render_report
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.sentences import assert_mentions
+from tests.support.stored_runs import read_without_summary
 from tests.unit.operator.judge.sample import MEMBERS, MS, S, sample
 
 MAX_BYTES = 2_000_000
@@ -116,10 +116,10 @@ def test_every_check_that_scenarios_may_expect_is_reported_plainly(tmp_path: Pat
     _, verdict = judged(tmp_path)
     linearizable, leader_changed = get_declaration("linearizable"), get_declaration("leaderChanged")
     assert_mentions(verdict.lesson.happened, linearizable.held, leader_changed.held, "failover", "704 ms")
-    released = msgspec.structs.replace(verdict, verdict="Fail", lesson=None)
-    assert_mentions(get_summary(released).happened, "not met", absent=linearizable.held)
+    released = read_without_summary(verdict, verdict="Fail")
+    assert_mentions(released.lesson.happened, "not met", absent=linearizable.held)
     broken = CheckRecord("mutualExclusion of etcd", "fail", 1, 0.0)
-    failed = msgspec.structs.replace(released, checks=(broken, broken, *verdict.checks))
-    outcome, violated = get_summary(failed).happened, get_declaration("mutualExclusion").violated
+    failed = read_without_summary(released, checks=(broken, broken, *verdict.checks))
+    outcome, violated = failed.lesson.happened, get_declaration("mutualExclusion").violated
     assert_mentions(outcome, "not", "expected", violated, absent=linearizable.held)
     assert outcome.count(violated) == 1

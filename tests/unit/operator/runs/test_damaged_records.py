@@ -4,8 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from faultlab_operator.runs.decoding import find_verdict, read_verdict
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import read_record, read_run_events, read_verdict
+from faultlab_operator.runs.record import read_record, read_run_events
 
 
 @pytest.mark.parametrize("depth", [500, 100_000])
@@ -16,7 +17,9 @@ def test_deep_nesting_is_refused(tmp_path: Path, depth: int) -> None:
         read_record(tmp_path)
     with pytest.raises(RecordError, match=r"line 1: .* nested deeper"):
         read_run_events(tmp_path)
-    assert read_verdict(tmp_path) is None
+    with pytest.raises(RecordError, match=r"verdict\.json .* nested deeper"):
+        read_verdict(tmp_path)
+    assert find_verdict(tmp_path) is None
 
 
 def test_a_record_in_another_encoding_is_refused(tmp_path: Path) -> None:

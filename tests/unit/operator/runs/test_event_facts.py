@@ -7,13 +7,13 @@ import msgspec
 import pytest
 
 from faultlab.contract.facts import Facts, byzantine, common, facts_of, locks, sharding, stores, with_facts
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.hosted.event_recorder import EventRecorder
 from faultlab.runtime.hosted.protocol import Event
-from faultlab_operator.runs.record import EVENTS_FILE, read_run_events
+from faultlab_operator.runs.record import EVENTS_FILE, RunRecord, read_run_events, write_record
 from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.runs.upgrade.events import add_facts
 
 NOW = "2026-01-01T00:00:00.000000Z"
 LATE = locks.LateWrite("redis", "a/0-1", "b/0-2", accepted=False)
@@ -102,9 +102,40 @@ def test_a_stored_event_of_an_earlier_release_gets_its_facts(
 
 @pytest.mark.parametrize(("kind", "detail"), [("Overlap", "two words"), ("Evidence", "{"), ("Own", "{a}")])
 def test_text_of_another_form_gives_no_facts_and_no_error(kind: str, detail: str) -> None:
-    assert with_earlier_facts(event(kind, detail=detail)).facts is None
+    assert add_facts(event(kind, detail=detail)).facts is None
 
 
 def test_an_events_own_facts_are_kept() -> None:
     own = event("ShardLed", detail="group 7", facts={"group": 8})
-    assert with_earlier_facts(own) == own
+    assert add_facts(own) == own
+
+
+def test_the_events_of_the_first_release_get_their_weights() -> None:
+    weights = {event.type: event.weight for event in read_run_events(Path(__file__).with_name("released"))}
+    assert {kind: weight for kind, weight in weights.items() if weight != "news"} == {
+        "Applied": "checkpoint",
+        "Started": "detail",
+        "RoleChanged": "detail",
+        "LeaderKnown": "detail",
+        "InvariantViolated": "alarm",
+    }
+
+
+def test_an_events_own_weight_is_kept_even_if_it_is_the_default(tmp_path: Path) -> None:
+    recorder = Recorder(tmp_path)
+    recorder.add("member", "Started", "x", NOW, weight="news")
+    recorder.close()
+    assert [event.weight for event in read_run_events(tmp_path)] == ["news"]
+
+
+@pytest.mark.parametrize(("mode", "expected"), [(None, {"m-0": 40, "m-1": 20}), ("off", {})])
+def test_load_samples_from_before_capacities_take_them_from_the_spec(
+    tmp_path: Path, mode: str | None, expected: dict[str, float]
+) -> None:
+    capacity = {"operationsPerSecond": 40, "slowNodes": {"m-1": 20}}
+    spec = {"systems": [{"kind": "ShardedStore", "metadata": {"name": "m"}, "spec": {"capacity": capacity}}]}
+    write_record(tmp_path, RunRecord("s", "lab", "embedded", 1, NOW, spec, members={"m": ("m-0", "m-1")}))
+    sample = sharding.LoadSample({"m-0": 1, "m-1": 2}, {}, {}, mitigator=mode)
+    (tmp_path / EVENTS_FILE).write_bytes(msgspec.json.encode(event("LoadSeen", facts=sample.as_json())))
+    ((_, read),) = with_facts(read_run_events(tmp_path), sharding.LoadSample)
+    assert read.capacities == expected

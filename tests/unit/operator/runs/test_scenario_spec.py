@@ -5,8 +5,9 @@ import json
 import msgspec
 import pytest
 
+from faultlab.contract.run_files import RUN_FILE
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import RUN_FILE, RunRecord, read_record
+from faultlab_operator.runs.record import RunRecord, read_record
 from faultlab_operator.runs.scenario_spec import ExpectEntry, RecordedSpec, read_spec
 from faultlab_operator.scenario.expectation import Expectation
 

@@ -1,6 +1,5 @@
 """How a run measures its pods' traffic: when it begins and ends, and whom it takes for replicas."""
 
-import json
 from dataclasses import replace
 
 import pytest
@@ -13,7 +12,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults import traffic_sampler
 from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.traces import NODE
-from faultlab_operator.runs.record import RUN_FILE, RunRecord, read_record, write_record
+from faultlab_operator.runs.record import RunRecord, read_record, write_record
 from faultlab_operator.scenario.collection.run_traffic import HEAD_START_S, MAX_WAIT_S, RunTraffic
 from faultlab_operator.scenario.environment import ApplyLoad
 from faultlab_operator.scenario.resource import Scenario, WarmUp
@@ -111,10 +110,9 @@ async def test_a_service_without_faults_has_links_or_says_why_not(
 
 
 @pytest.mark.parametrize("links", [None, (), (Link("web", "cache", 6379, "tcp", 9, True),)])
-def test_links_are_stored_only_if_they_were_measured(tmp_path, links):
+def test_unmeasured_links_are_told_from_no_links(tmp_path, links):
     record = RunRecord("run", NAMESPACE, "embedded", 1, "2026-01-01T00:00:00Z", {}, links=links)
     write_record(tmp_path, record)
-    assert ("links" in json.loads((tmp_path / RUN_FILE).read_text())) == (links is not None)
     assert read_record(tmp_path).links == links
 
 

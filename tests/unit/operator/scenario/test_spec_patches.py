@@ -71,5 +71,7 @@ def test_reads_of_a_stored_run_may_be_stale_if_its_cache_ever_had_a_time_to_live
     spec = SCENARIO.spec.wire()
     spec["systems"][0]["spec"] = {"mitigator": mitigator}
     spec["changes"] = [{"at": "1s", "spec": {"mitigator": change}} for change in changes]
-    write_record(tmp_path, RunRecord("grow", "lab", "embedded", 1, "", spec, members={"store": ("store-0",)}))
+    write_record(
+        tmp_path, RunRecord("grow", "lab", "embedded", 1, "", spec, members={"store": ("store-0",)}, format=0)
+    )
     assert bool(read_record(tmp_path).weak_reads) == is_weak

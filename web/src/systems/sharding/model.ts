@@ -20,7 +20,7 @@ export interface Sample {
   /** Only the nodes whose load is known, by name. */
   nodes: ReadonlyMap<string, NodeLoad>;
   hotKey?: { key: string; share: number };
-  /** False without a report, and in runs of earlier releases. */
+  /** False without a report, or if the keys were not measured. */
   knowsKeys: boolean;
   mode?: string;
 }
@@ -36,14 +36,13 @@ const ACTION_LABELS: Record<string, string> = {
   readReplicas: "adds read replicas", scatter: "scatters new keys",
 };
 
-/** Returns the store's load in `state`. Runs of earlier releases recorded neither capacity nor mode, so those come from the spec. */
+/** Returns the store's load in `state`. Until a report names the mitigator's mode, that comes from the spec. */
 export function getSample(state: State, id: string, atMs: number): Sample {
   const [system, spread] = [state.systems.get(id), state.spreads.get(id)];
-  const { capacity, mitigator }: Settings = system?.drawing?.settings ?? {};
+  const { mitigator }: Settings = system?.drawing?.settings ?? {};
   // Only the directory's leader reports the load, so without one the last report is out of date.
   const current = system?.leader ? spread : undefined;
-  const nodes = (current?.nodes ?? []).filter((node) => !node.silent).map((node): [string, NodeLoad] =>
-    [node.name, { ...node, capacity: node.capacity ?? (current?.mitigator ? undefined : capacity?.slowNodes?.[node.name] ?? capacity?.operationsPerSecond) }]);
+  const nodes = (current?.nodes ?? []).filter((node) => !node.silent).map((node): [string, NodeLoad] => [node.name, node]);
   const hotKey = current?.hotKeys?.find(({ share }) => share >= MIN_HOT_SHARE);
   return { atMs, nodes: new Map(nodes), hotKey, knowsKeys: !!(current?.mitigator ?? current?.hotKeys), mode: spread?.mitigator ?? mitigator?.mode };
 }

@@ -26,7 +26,7 @@ interface CoordinatorSnapshot {
   committed: boolean;
 }
 
-/** By member and order, the transactions that events reported as in doubt. Members of earlier releases report them in no other way. */
+/** By member and order, the transactions that events reported as in doubt. They stand in for a member whose snapshot was not measured. */
 export type InDoubtOrders = Map<string, Map<string, { sinceMs: number; tables: string[] }>>;
 type ShopScene = Scene<{ inDoubt: InDoubtOrders }>;
 

@@ -11,7 +11,7 @@ needs is in its `facts`, a JSON object whose shape is given by a subclass of `Fa
     for event, decision in with_facts(run.events, Decision): ...  # in the judge
 
 Facts are stored with every run, so a struct only gains fields, and a new field has a default. The modules
-beside this one declare the facts of the lab's systems; `earlier` supplies them for events of older releases.
+beside this one declare the facts of the lab's systems.
 """
 
 from collections.abc import Iterable, Iterator

@@ -44,7 +44,7 @@ class LoadSample(Facts, frozen=True):
     hot_keys: dict[str, float] = msgspec.field(default_factory=dict)
     """The share of all operations, 0 to 1, of each key that gets at least a tenth of them."""
     mitigator: str | None = None
-    """The mitigator's mode; None in runs of earlier releases."""
+    """The mitigator's mode; None if not measured."""
 
 
 class Notice(Facts, frozen=True, kw_only=True):

@@ -318,7 +318,7 @@ class Spread(Document, frozen=True, tag="spread", tag_field="type"):
     max_to_mean: float | None = None
     """The busiest node relative to the mean: 1 is even."""
     mitigator: str | None = None
-    """The mitigator's mode: `off`, `observe` or `act`. None in runs of earlier releases."""
+    """The mitigator's mode: `off`, `observe` or `act`. None if not measured."""
 
 
 class Hold(Document, frozen=True):

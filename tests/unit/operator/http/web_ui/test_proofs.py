@@ -8,13 +8,13 @@ import pytest
 
 from faultlab.contract.proofs import Proof, Proofs
 from faultlab.contract.run import CheckRecord
+from faultlab.contract.run_files import VERDICT_FILE
 from faultlab.contract.summary import Damage
 from faultlab.contract.web_ui import Differences
 from faultlab.history.events import Event
 from faultlab_operator.judge.linearizability import HistoryChecks, run_faultlab_checker
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.proofs import extract_proofs
-from faultlab_operator.runs.record import VERDICT_FILE
 
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.http.pages_lab import make_lab, serving
@@ -71,7 +71,7 @@ def test_stale_reads_are_reported_with_the_write_that_they_missed() -> None:
         "endNs": 10,
     }
     write = {**read, "index": 2, "process": 0, "f": "write", "value": "2", "startNs": 1, "endNs": 2}
-    evidence = {"stale": [{**read, "newer": write}], "count": 7}
+    evidence = {"stale": [{**read, "newer": write}], "stalest": {**read, "newer": write}, "count": 7}
     proof = only(list(extract_proofs([CheckRecord("freshReads", "fail", 9, 1.0, "", evidence)], SINCE_MS)))
     assert [operation.did for operation in proof.operations] == ["wrote 2", "read 1"]
     assert (proof.misfit, proof.others) == (5, 6)

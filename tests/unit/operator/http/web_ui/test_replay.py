@@ -62,14 +62,16 @@ def directory(tmp_path: Path) -> Path:
         ],
         "expect": [{"check": "failover", "atMost": "1500ms"}],
     }
-    fault = FaultRecord("run-fault-1", "ProcessFault", at(4), at(4.1), at(7), at(7.2), does="stops demo-0")
+    fault = FaultRecord(
+        "run-fault-1", "ProcessFault", at(4), at(4.1), at(7), at(7.2), does="stops demo-0", pods=("demo-0",)
+    )
     write_record(
         path,
         RunRecord(
             scenario="run", namespace="lab", world="embedded", seed=1, started_at=at(0), spec=spec,
             phases=(PhaseRecord("Deploy", at(0), at(2)), PhaseRecord("Fault", at(2), None)),
             faults=(fault,), members={"demo": ("demo-0", "demo-1", "demo-2")}, kinds={"demo": "RaftCluster"},
-            load_started_at=at(2),
+            load_started_at=at(2), load_name="demo",
         ),
     )  # fmt: skip
     events = [
@@ -278,7 +280,7 @@ def test_a_fault_is_drawn_on_its_pods_or_else_on_those_that_an_earlier_release_w
 ) -> None:
     record = read_record(directory)
     fault = msgspec.structs.replace(record.faults[0], cut_off=(), does="pauses demo-0", pods=pods)
-    write_record(directory, msgspec.structs.replace(record, faults=(fault,)))
+    write_record(directory, msgspec.structs.replace(record, faults=(fault,), format=0))
     assert of_type(build_replay(directory).changes, Fault)[0].members == members
 
 

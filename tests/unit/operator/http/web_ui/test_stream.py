@@ -14,6 +14,7 @@ from aiohttp.test_utils import TestClient, TestServer
 
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.run import CheckRecord, OperationCounts, VerdictDocument
+from faultlab.contract.run_files import VERDICT_FILE
 from faultlab.contract.summary import Figure, Summary
 from faultlab.contract.web_ui import Change, Fault, Gone, Lab, Mark, Run, Spread, System, Tick, Tile
 from faultlab_operator.common.times import format_time
@@ -23,7 +24,6 @@ from faultlab_operator.http.web_ui import stream
 from faultlab_operator.http.web_ui.journal import Journal
 from faultlab_operator.http.web_ui.lab_snapshot import LabSnapshots
 from faultlab_operator.http.web_ui.watcher import LabWatcher
-from faultlab_operator.runs.record import VERDICT_FILE
 from faultlab_operator.scenario.retention import make_final_summary
 
 from tests.support.polling import until

@@ -7,7 +7,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.locks import LockersConfig
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.run import MemberView, RunEvent
@@ -16,6 +15,7 @@ from faultlab.locks import locker
 from faultlab_operator.core import Key
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.kube.conditions import has_condition
+from faultlab_operator.runs.upgrade.events import add_facts
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.locks.children import build_client_children, build_server_children
@@ -177,7 +177,7 @@ def test_a_wait_lasts_from_the_first_attempt_on_and_who_never_got_the_lock_count
 
 
 def make_event(type_: str, detail: str) -> RunEvent:
-    return with_earlier_facts(
+    return add_facts(
         RunEvent(1, "t", "member", type_, f"saw {type_} of {detail}", subject="cmp-guard-0", detail=detail)
     )
 

@@ -7,13 +7,13 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
 from faultlab.contract.sharding import Handover, LoadSample
 from faultlab.history.operations import Operation
 from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_declaration
 from faultlab_operator.judge.expectations import _check_measure_limit
 from faultlab_operator.runs.scenario_spec import ExpectEntry
+from faultlab_operator.runs.upgrade.events import add_facts
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
@@ -35,7 +35,7 @@ def handover(
 ) -> RunEvent:
     detail = msgspec.json.encode(Handover(move, group, group, (token_range,))).decode()
     time = f"2026-01-01T00:00:{at:09.6f}Z"
-    return with_earlier_facts(
+    return add_facts(
         RunEvent(
             fields.get("id", next(numbers)), time, "member", kind, "", subject=f"demo-{group}", detail=detail
         )
@@ -87,7 +87,7 @@ def test_what_a_new_leader_reports_may_have_happened_before_it_led() -> None:
 
     def led(term: int, at: float) -> RunEvent:
         time = f"2026-01-01T00:00:{at:09.6f}Z"
-        return with_earlier_facts(
+        return add_facts(
             RunEvent(
                 next(numbers), time, "member", "ShardLed", "", term=term, subject="demo-1", detail="group 1"
             )
@@ -101,7 +101,7 @@ def test_what_a_new_leader_reports_may_have_happened_before_it_led() -> None:
 def test_who_leads_on_and_never_gives_a_token_still_owns_it() -> None:
     def make_event(kind: str, at: float, **fields: Any) -> RunEvent:
         time = f"2026-01-01T00:00:{at:09.6f}Z"
-        return with_earlier_facts(
+        return add_facts(
             RunEvent(next(numbers), time, "member", kind, "", subject="demo-1", incarnation="a", **fields)
         )
 
@@ -166,9 +166,7 @@ def test_a_map_with_thousands_of_pieces_is_judged_at_once() -> None:
         )
         detail = msgspec.json.encode(Handover(0, group, group, token_ranges)).decode()
         events.append(
-            with_earlier_facts(
-                RunEvent(group, f"2026-01-01T00:00:{group:02}Z", "member", "Took", "", detail=detail)
-            )
+            add_facts(RunEvent(group, f"2026-01-01T00:00:{group:02}Z", "member", "Took", "", detail=detail))
         )
     assert owners(*events) == (64, None)
 
@@ -184,9 +182,9 @@ def loaded(loads: Sequence[Sequence[float]], *decisions: tuple[float, str, str])
         )
         detail = msgspec.json.encode(sample).decode()
         event = RunEvent(second, "", "member", "LoadSeen", "", time_ns=second * S, detail=detail)
-        events.append(with_earlier_facts(event))
+        events.append(add_facts(event))
     events += [
-        with_earlier_facts(RunEvent(99, "", "member", kind, f"demo-0 {message}", round(at * S), "demo-0"))
+        add_facts(RunEvent(99, "", "member", kind, f"demo-0 {message}", round(at * S), "demo-0"))
         for at, kind, message in decisions
     ]
     operations = [

@@ -1,40 +1,89 @@
-"""Supplies facts for the events of releases that had none, from their `detail` and `message`.
+"""Upgrades a run's events. This is the only place that takes an event's text apart.
 
-Members of those releases go on running, and the files of their runs go on being read. This is the only place
-that takes an event's text apart. It describes what those releases wrote, so it does not change when a
-sentence is reworded, and a new type of event needs nothing here.
+An event is recognized by what it lacks, because `events.ndjson` has no header and is written before
+`run.json`. A new type of event needs nothing here.
 """
 
 import re
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
+from msgspec.structs import replace
 
-from faultlab.contract.facts import Facts, byzantine, common, locks, sharding, stores
-from faultlab.contract.locks import Evidence
-from faultlab.contract.member import MemberEvent
+from faultlab.contract.facts import Facts, byzantine, common, locks, sharding, stores, with_facts
+from faultlab.contract.member import Weight
 from faultlab.contract.run import RunEvent
+from faultlab_operator.runs.errors import RecordError
 
-_Event = TypeVar("_Event", MemberEvent, RunEvent)
+if TYPE_CHECKING:
+    from faultlab_operator.runs.record import RunRecord
+
+_WEIGHTS: Final[dict[str, Weight]] = {
+    "Applied": "checkpoint",
+    "Started": "detail",
+    "RoleChanged": "detail",
+    "LeaderKnown": "detail",
+    "SnapshotTaken": "detail",
+    "InvariantViolated": "alarm",
+}
+"""The weights of members' events in the first release, which wrote none."""
 
 
-def with_earlier_facts(event: _Event) -> _Event:
-    """Returns the event with facts: its own if it has any, and otherwise those that can be parsed from its
-    text.
+class _Evidence(locks.GuardEvidence, frozen=True):
+    """A guard's evidence, whose violation was the `detail` of that event."""
+
+    about: str = ""
+
+
+def upgrade_event(fields: dict[str, Any]) -> RunEvent:
+    """Converts a stored event, and adds its weight and facts if it lacks them.
+
+    Raises msgspec.ValidationError if it is not an event.
     """
+    event = msgspec.convert(fields, RunEvent)
+    if "weight" not in fields and event.source == "member":
+        event = replace(event, weight=_WEIGHTS.get(event.type, "news"))
+    return add_facts(event)
+
+
+def add_facts(event: RunEvent) -> RunEvent:
+    """Returns the event with its own facts, or else with those that its text gives."""
     if event.facts is not None:
         return event
     try:
-        facts = _parse(event.type, event.detail, event.message)
+        return replace(event, facts=_parse(event.type, event.detail, event.message))
     except (ValueError, RecursionError, msgspec.DecodeError):
         # Somebody's own system may use the same type for an event of another form.
         return event
-    return event if facts is None else msgspec.structs.replace(event, facts=facts)
+
+
+def add_capacities(events: list[RunEvent], read_record: Callable[[], "RunRecord"]) -> list[RunEvent]:
+    """Fills in, from the store's spec, the capacities in load samples from before they had any.
+
+    Such a sample also lacks the mitigator's mode. `read_record` is called only if there is one.
+    """
+    samples = [pair for pair in with_facts(events, sharding.LoadSample) if pair[1].mitigator is None]
+    if not samples:
+        return events
+    try:
+        record = read_record()
+    except RecordError:
+        return events
+    capacities: dict[str, float] = {}
+    for system, members in record.members.items():
+        capacity = record.get_system_spec(system).get("capacity") or {}
+        if rate := capacity.get("operationsPerSecond"):
+            capacities |= dict.fromkeys(members, rate)
+        capacities |= capacity.get("slowNodes") or {}
+    for event, sample in samples:
+        assert event.facts is not None
+        event.facts["capacities"] = sample.capacities or capacities
+    return events
 
 
 def _parse(event_type: str, detail: str | None, message: str) -> dict[str, Any] | None:
-    """Returns the facts in an earlier release's event, as JSON data; None if it has none."""
+    """Returns the facts in an event's text, as JSON data; None if it has none."""
     if event_type in sharding.Notice.EVENTS:
         return _parse_notice(event_type, detail, message).as_json()
     if detail is None:
@@ -77,8 +126,8 @@ def _parse_late_write(detail: str) -> locks.LateWrite:
 
 
 def _parse_evidence(detail: str) -> locks.GuardEvidence:
-    """Converts the earlier JSON of a guard's evidence, which is about two holders or a late write."""
-    old = msgspec.json.decode(detail, type=Evidence)
+    """Parses the JSON of a guard's evidence, which is about two holders or a late write."""
+    old = msgspec.json.decode(detail, type=_Evidence)
     is_overlap = old.about.count(" ") == 2
     return locks.GuardEvidence(
         overlap=_parse_two_holders(old.about) if is_overlap else None,
