@@ -10,7 +10,6 @@ import sys
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 from typing import Final
 
@@ -155,7 +154,7 @@ async def _serve(
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
-    app = Agent(finder, Verifier(key, node), _get_version(), heals_at_end).build_app()
+    app = Agent(finder, Verifier(key, node), heals_at_end).build_app()
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_S)
     await runner.setup()
     try:
@@ -230,14 +229,6 @@ def split_listen(listen: str) -> tuple[str, int]:
             f"--listen {listen!r}: expected HOST:PORT, as [::]:{AGENT_PORT} or 0.0.0.0:{AGENT_PORT}"
         )
     return host.removeprefix("[").removesuffix("]"), int(port)
-
-
-def _get_version() -> str:
-    """Returns the installed version of the `faultlab` package, or `unknown` if it is not installed."""
-    try:
-        return version("faultlab")
-    except PackageNotFoundError:
-        return "unknown"
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 
 from faultlab_chaos.agent.namespaces import enter_new_network
+from faultlab_chaos.contract.version import VERSION
 from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_chaos.errors import ChaosError
 from faultlab_chaos.injectors import INJECTORS
@@ -18,14 +19,14 @@ from faultlab_chaos.kernel_modules import advise_on_unbuilt, describe_unbuilt, f
 _LOOPBACK_INDEX: Final = 1
 
 
-def detect(version: str) -> Capabilities:
+def detect() -> Capabilities:
     """Runs all capability checks. Takes under a second on an idle machine, and leaves nothing behind."""
     # No fault of the lab needs netem, but `faultlab doctor` reports it for other tools.
     checks = {"netem": CapabilityCheck("delay, loss and reordering of packets", _try_netem)}
     for injector in INJECTORS.values():
         checks |= injector.capability_checks
     results = [_run_check(name, check) for name, check in checks.items()]
-    return Capabilities(version=version, kernel=platform.release(), capabilities=tuple(results))
+    return Capabilities(version=VERSION, kernel=platform.release(), capabilities=tuple(results))
 
 
 def _run_check(name: str, check: CapabilityCheck) -> Capability:

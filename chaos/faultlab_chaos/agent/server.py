@@ -29,6 +29,7 @@ from faultlab_chaos.contract.metering import ReadMeters
 from faultlab_chaos.contract.observation import Observe
 from faultlab_chaos.contract.resource_usage import ReadUsage
 from faultlab_chaos.contract.signing import CHALLENGE_HEADER, Verifier, digest_body
+from faultlab_chaos.contract.version import VERSION, VERSION_HEADER
 from faultlab_chaos.contract.wire import (
     MAX_BODY_BYTES,
     AnyInjection,
@@ -76,11 +77,9 @@ class Agent:
         self,
         finder: ContainerFinder,
         verifier: Verifier,
-        version: str,
         heals_at_end: Callable[[], Awaitable[bool]],
     ) -> None:
         self._verifier = verifier
-        self._version = version
         self._heals_at_end = heals_at_end
         self._manager = InjectionManager(finder)
         self._injection_thread = ThreadPoolExecutor(1, "injections")
@@ -176,7 +175,7 @@ class Agent:
     def _start_capability_checks(self) -> asyncio.Task[Capabilities]:
         """Starts the capability checks once: early, but not while adopted leases await renewal."""
         if self._capabilities is None:
-            self._capabilities = asyncio.create_task(asyncio.to_thread(capabilities.detect, self._version))
+            self._capabilities = asyncio.create_task(asyncio.to_thread(capabilities.detect))
         return self._capabilities
 
     async def _sweep(self) -> None:
@@ -191,8 +190,9 @@ class Agent:
 
     @web.middleware
     async def _finish_response(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Runs the handler, adds the current challenge to its response, and counts the status code."""
+        """Runs the handler, adds the version and the challenge to its response, and counts its status."""
         response = await handler(request)
+        response.headers[VERSION_HEADER] = VERSION
         response.headers[CHALLENGE_HEADER] = self._verifier.get_challenge()
         self._collector.record_response(response.status)
         return response

@@ -1,6 +1,6 @@
 """The HTTP requests and responses between the operator and a node's agent.
 
-Requests are signed with the agents' key: see `signing`. Bodies are JSON.
+Requests are signed with the agents' key: see `signing`. Bodies are JSON. Responses name the `version`.
 
 - `PUT /v1/injections` (`WantedInjections` -> `InjectionsStatus`): the whole set wanted on this node by
   this `owner`. Level-triggered: what is not in it is undone, what is in it is applied or has its

@@ -14,6 +14,7 @@ from typing import TypeVar
 import httpx
 
 from faultlab.contract.web_ui import TOKEN_HEADER, TOKEN_SECRET
+from faultlab_chaos.contract.version import describe_mismatch
 from faultlab_cli.cluster.kube import ApiError, Document, Kube, Unreachable
 from faultlab_cli.cluster.operator_route import CLI_HEADERS as CLI_HEADERS
 from faultlab_cli.cluster.operator_route import PORT as PORT
@@ -183,6 +184,21 @@ class OperatorPod:
                 reported = observation.state
                 notify(f"Waiting: {reported}")
             time.sleep(RETRY_INTERVAL_S if waited_s > ANNOUNCE_WAIT_AFTER_S else INITIAL_RETRY_INTERVAL_S)
+
+    def check_version(self) -> None:
+        """Raises CliError if the operator has another version than this command.
+
+        An operator that does not answer is left to the next request, which retries or explains that.
+        """
+        try:
+            headers = self.get("/healthz").headers
+        except OperatorUnavailable:
+            return
+        if mismatch := describe_mismatch(f"the operator of {self._kube.origin}", headers, "this command"):
+            raise CliError(
+                f"{mismatch}: upgrade the older one (`faultlab docs upgrading`). An embedded world needs "
+                "only `faultlab down` and a new start"
+            )
 
     def read_token(self) -> str:
         """Returns the lab's token, or "" if there is none yet. Raises CliError if it is unreadable."""

@@ -27,9 +27,7 @@ def get_embedded_page_url(world: WorldInfo, notify: Callable[[str], None] | None
 
 
 def get_page_url(operator: OperatorPod) -> str | None:
-    """Returns the URL of the web UI as the operator reports it, or None if the operator does not know it or
-    is too old.
-    """
+    """Returns the URL of the web UI as the operator reports it, or None if it does not know it."""
     with contextlib.suppress(CliError, msgspec.DecodeError):
         page = msgspec.json.decode(operator.get("/v1/lab").content, type=Lab).page
         return _add_token(operator, page) if page else None

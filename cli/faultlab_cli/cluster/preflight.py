@@ -16,7 +16,7 @@ SCENARIO_KINDS = "/apis/faultlab.dev/v1alpha1"
 def prepare(kube: Kube, operator: OperatorPod, namespace: str, notify: Callable[[str], None]) -> None:
     """Checks that the CRDs are installed, waits for the operator, and creates the namespace if needed.
 
-    Raises CliError if a step fails, or if the operator does not serve the namespace.
+    Raises CliError if a step fails, or if the operator has another version or does not serve the namespace.
     """
     try:
         kube.get(SCENARIO_KINDS)
@@ -25,6 +25,7 @@ def prepare(kube: Kube, operator: OperatorPod, namespace: str, notify: Callable[
             raise
         raise CliError(refusals.explain_not_installed(kube.origin, "scenarios.faultlab.dev")) from error
     served = operator.await_ready(notify)
+    operator.check_version()
     if served and namespace not in served:
         raise CliError(
             f"the operator serves the namespaces {', '.join(served)}, not {namespace}: use one of these "

@@ -60,6 +60,7 @@ def doctor(
     try:
         operator = OperatorPod(connect_existing(world, kubeconfig, context, code=2), lab_namespace)
         operator.await_ready(lambda text: typer.echo(text, err=True))
+        operator.check_version()
         if faults:
             raise typer.Exit(print_audit(fetch_audit(operator), PipedConsole(), output))
         raise typer.Exit(print_support(fetch_support(operator), PipedConsole(), output))

@@ -7,9 +7,7 @@ from rich.console import Console
 from rich.text import Text
 
 from faultlab_chaos.contract.wire import NodeAudit
-from faultlab_cli.cluster.kube import ApiError
 from faultlab_cli.cluster.operator_pod import OperatorPod
-from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output, print_document
 
 _CONCLUSIONS = (
@@ -22,12 +20,7 @@ _CONCLUSIONS = (
 
 def fetch_audit(operator: OperatorPod) -> list[NodeAudit]:
     """Fetches each node's active faults and leftovers from the operator. Raises CliError."""
-    try:
-        return msgspec.json.decode(operator.get("/v1/faults/audit").content, type=list[NodeAudit])
-    except ApiError as error:
-        if error.http_status == 404:
-            raise CliError("the lab's operator is too old for --faults: upgrade it") from error
-        raise
+    return msgspec.json.decode(operator.get("/v1/faults/audit").content, type=list[NodeAudit])
 
 
 def print_audit(nodes: Sequence[NodeAudit], console: Console, output: Output) -> int:

@@ -9,9 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from faultlab_chaos.contract.support import ClusterSupport, FaultSupport, NodeSupport, State
-from faultlab_cli.cluster.kube import ApiError
 from faultlab_cli.cluster.operator_pod import OperatorPod
-from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output, print_document
 
 _TIMEOUT_S: Final = 30.0
@@ -33,21 +31,8 @@ _CONCLUSIONS: Final = (
 
 def fetch_support(operator: OperatorPod) -> ClusterSupport:
     """Fetches from the operator which faults each node supports. Raises CliError."""
-    try:
-        response = operator.get("/v1/faults/support", _TIMEOUT_S)
-    except ApiError as error:
-        if error.http_status == 404:
-            raise CliError(
-                "the lab's operator is too old to say which faults its nodes can do: upgrade it, or add "
-                "--faults, which lists what each node lacks"
-            ) from error
-        raise
-    try:
-        return msgspec.json.decode(response.content, type=ClusterSupport)
-    except msgspec.DecodeError as error:
-        raise CliError(
-            f"the operator's answer cannot be read ({error}): use faultlab of its version"
-        ) from error
+    response = operator.get("/v1/faults/support", _TIMEOUT_S)
+    return msgspec.json.decode(response.content, type=ClusterSupport)
 
 
 def print_support(cluster: ClusterSupport, console: Console, output: Output) -> int:

@@ -25,7 +25,7 @@ def main() -> int:
     """
     errors = {"namespaces": "", "bridge": _attempt(_create_bridge), "veth": _attempt(_create_veth)}
     errors["readOnly"] = _attempt(lambda: set_read_only("/proc", read_only=False, recursive=False))
-    for capability in detect("doctor").capabilities:
+    for capability in detect().capabilities:
         errors[capability.name] = "" if capability.available else capability.message
     json.dump(errors, sys.stdout)
     return 0

@@ -10,7 +10,7 @@ import httpx
 import msgspec
 
 from faultlab.contract.web_ui import Change
-from faultlab_cli.cluster.kube import ApiError, Unreachable
+from faultlab_cli.cluster.kube import Unreachable
 from faultlab_cli.cluster.operator_pod import OperatorPod, OperatorUnavailable
 from faultlab_cli.errors import CliError
 
@@ -45,7 +45,7 @@ StreamEvent: TypeAlias = Change | ConnectionChange
 def follow(operator: OperatorPod, back_s: int) -> Iterator[StreamEvent]:
     """Yields the lab's state `back_s` ago, and then its changes forever. Reconnects after a disconnect.
 
-    Raises CliError if retrying cannot help: the operator has no such stream, or its world has ended.
+    Raises CliError if retrying cannot help: the operator refuses the request, or its world has ended.
     """
     last_event_id = ""
     is_broken = False
@@ -65,13 +65,6 @@ def follow(operator: OperatorPod, back_s: int) -> Iterator[StreamEvent]:
                     yield change
         except (OperatorUnavailable, Unreachable) as error:
             reason = str(error)
-        except ApiError as error:
-            if error.http_status == httpx.codes.NOT_FOUND:
-                raise CliError(
-                    "the operator has no event stream because it is an older version; upgrade it to match "
-                    "this command"
-                ) from error
-            raise
         operator.check_not_ended()
         if not is_broken:
             yield ConnectionChange(reason)

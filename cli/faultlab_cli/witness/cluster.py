@@ -15,6 +15,7 @@ import msgspec
 from faultlab.contract.labels import CHAOS
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_chaos.contract.signing import CHALLENGE_HEADER, Response, Signer
+from faultlab_chaos.contract.version import describe_mismatch
 from faultlab_chaos.contract.wire import AGENT_PORT, Problem
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.refusals import INSTALL_ADVICE
@@ -156,12 +157,12 @@ class WitnessCluster(ExitStack):
             reply = await asyncio.to_thread(
                 self._client.post, url, content=data, headers=headers, timeout=_TIMEOUT_S + wait_ms / 1000
             )
+            if mismatch := describe_mismatch(f"the agent of node {node}", reply.headers, "this command"):
+                raise AgentError(f"{mismatch}: upgrade the older one")
             return Response(reply.status_code, reply.content, reply.headers.get(CHALLENGE_HEADER, ""))
 
         try:
             response = await self._signer.send(key, node, "POST", path, data, transmit)
-            if not response.challenge or response.status == httpx.codes.NOT_FOUND:
-                raise AgentError(f"the agent of node {node} is too old for this: upgrade the lab")
             if httpx.codes.is_error(response.status):
                 raise AgentError(msgspec.json.decode(response.content, type=Problem).error)
             return msgspec.json.decode(response.content, type=answer)

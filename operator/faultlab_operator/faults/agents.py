@@ -10,6 +10,7 @@ import msgspec
 
 from faultlab.contract.addresses import format_url_host
 from faultlab_chaos.contract.signing import CHALLENGE_HEADER, Response, Signer
+from faultlab_chaos.contract.version import describe_mismatch
 from faultlab_chaos.contract.wire import (
     AGENT_PORT,
     PER_POD_MS,
@@ -110,6 +111,30 @@ class Agents:
             {node for pod in self._cache.list("Pod") if (node := (pod.get("spec") or {}).get("nodeName"))}
         )
 
+    async def find_version_mismatch(self, nodes: Iterable[str]) -> str:
+        """Names the first of these nodes whose agent has another version, and says what to do.
+
+        Returns "" if there is none. An agent that does not answer is left to fail its next request.
+        """
+        mismatches = await asyncio.gather(*map(self._compare_version, sorted(nodes)))
+        mismatch = next(filter(None, mismatches), "")
+        return mismatch and (
+            f"{mismatch}: wait for `kubectl -n {self.namespace} rollout status daemonset/{AGENT_APP}`, or "
+            "give both the same image"
+        )
+
+    async def _compare_version(self, node: str) -> str:
+        timeout = aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_S)
+        try:
+            async with self._http.get(self._build_url(node, "/healthz"), timeout=timeout) as reply:
+                await reply.read()
+                return describe_mismatch(f"the agent of node {node}", reply.headers, "the operator")
+        except (AgentError, aiohttp.ClientError, OSError):
+            return ""
+
+    def _build_url(self, node: str, path: str) -> str:
+        return f"http://{format_url_host(self.get_address(node))}:{AGENT_PORT}{path}"
+
     async def fetch_leftovers(self, node: str) -> Leftovers:
         """Returns what the node's agent finds left behind by injections."""
         return await self._request("GET", node, "/v1/leftovers", None, Leftovers, SEARCH_TIMEOUT_S)
@@ -203,8 +228,9 @@ class Agents:
             status, content, _ = await self._send(method, node, path, body, self._key.value, timeout_s)
         if status == 401:
             raise AgentError(
-                f"the agent of node {node} is older than this operator, or has a different key from Secret "
-                f"{self.namespace}/{SECRET}: if that does not change within two minutes, delete its pod"
+                await self.find_version_mismatch([node])
+                or f"the agent of node {node} has a different key from Secret {self.namespace}/{SECRET}: "
+                "if that does not change within two minutes, delete its pod"
             )
         if status >= 300:
             detail = content[:300].decode(errors="replace")
@@ -223,7 +249,7 @@ class Agents:
 
         Raises AgentError without a response, marked as `unsure` if the request may have arrived.
         """
-        url = f"http://{format_url_host(self.get_address(node))}:{AGENT_PORT}{path}"
+        url = self._build_url(node, path)
         data = b"" if body is None else msgspec.json.encode(body)
         timeout = aiohttp.ClientTimeout(total=timeout_s)
 

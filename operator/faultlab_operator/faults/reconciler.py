@@ -287,6 +287,7 @@ class FaultReconciler:
             try:
                 status = await choose(self._services, self._agents, fault, self._faults.open())
                 chosen = fault.model_copy(update={"status": status})
+                await self._check_versions(chosen)
                 check_room(
                     chosen, self._faults.open(), self._locate_with_predecessors, self._services.clock.now()
                 )
@@ -318,6 +319,12 @@ class FaultReconciler:
         if kind.api is not None:
             return 0.0  # It cannot be undone, so the next pass acts on the choice as it was stored.
         return await self._inject(fault, write)
+
+    async def _check_versions(self, fault: FaultResource) -> None:
+        """Raises NotYet if the fault would need an agent of another version."""
+        nodes = {pod.node for pod in self._locate_pods(fault).values()}
+        if FAULTS[fault.kind_name].needs and (mismatch := await self._agents.find_version_mismatch(nodes)):
+            raise NotYet("VersionMismatch", mismatch)
 
     async def _probe_ahead(self, fault: FaultResource, wait_s: float) -> None:
         """Checks the network while a fault on links waits for its time, so that the check does not delay it,

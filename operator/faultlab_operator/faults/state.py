@@ -37,6 +37,7 @@ OBSTACLES = frozenset(
         "NotMembers",
         "NothingSelected",
         "UnknownMember",
+        "VersionMismatch",
     }
 )
 """Reasons for refusals that may go away by themselves. Kinds add their own."""

@@ -275,15 +275,9 @@ async def explain_missing_capability(agents: Agents, node: str, needs: str) -> s
 
 
 def find_missing_capability(reported: Capabilities, name: str) -> Capability | None:
-    """Returns the capability, with the reason, if the node lacks it or its agent does not know it.
-
-    Returns None if it is available.
-    """
-    for capability in reported.capabilities:
-        if capability.name == name:
-            return None if capability.available else capability
-    return Capability(
-        name, False, "its agent is older than this operator: wait until the new agent runs there"
+    """Returns the capability, with the reason, if the node lacks it; otherwise None."""
+    return next(
+        (found for found in reported.capabilities if found.name == name and not found.available), None
     )
 
 

@@ -71,6 +71,8 @@ class FaultSupportReport:
         try:
             async with asyncio.timeout(TOTAL_TIMEOUT_S), self._requests:
                 capabilities = await self._agents.fetch_capabilities(name, AGENT_TIMEOUT_S)
+                if mismatch := await self._agents.find_version_mismatch([name]):
+                    raise AgentError(mismatch)
         except (AgentError, TimeoutError) as error:
             missing = explain_missing_agent(node, self._agents.list_pods(), self._agents.namespace)
             if missing is not None:

@@ -19,6 +19,8 @@ from urllib.parse import urlsplit
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
+from faultlab_chaos.contract.version import VERSION, VERSION_HEADER
+
 SAFE_METHODS: Final = frozenset({"GET", "HEAD"})
 PROGRAM_HEADER: Final = "Sec-Faultlab"
 SERVICE_SUFFIXES: Final = (".svc", ".svc.cluster.local", ".localhost")
@@ -52,8 +54,9 @@ def make_guard_middleware(urls: tuple[str, ...]) -> Middleware:
 
 
 async def add_headers(_request: web.Request, response: web.StreamResponse) -> None:
-    """Adds security headers to every response, including refusals. Registered with `on_response_prepare`."""
+    """Adds the version and security headers to every response. Registered with `on_response_prepare`."""
     headers = response.headers
+    headers[VERSION_HEADER] = VERSION
     headers.setdefault("Content-Security-Policy", DENY_ALL_POLICY)
     headers.setdefault("Cache-Control", "no-store")
     headers["X-Content-Type-Options"] = "nosniff"

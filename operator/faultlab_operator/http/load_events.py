@@ -27,7 +27,7 @@ log = logging.getLogger(__name__)
 BATCH_DELAY_S: Final = 0.1
 """The delay for batching changes."""
 RETRY_DELAY_S: Final = 5.0
-"""The delay before retrying a load that rejected an update, as older releases always do."""
+"""The delay before retrying a load that rejected an update."""
 _decode = msgspec.json.Decoder(Change).decode
 
 

@@ -224,13 +224,13 @@ def build_load_config(
         server_name=None if tls is None else tls.server_name,
         options=dict(options or {}),
         locustfile=None if spec.client else code,
-        client=convert_client(load, code) or msgspec.UNSET,
+        client=convert_client(load, code),
         transactions=spec.transactions.to_settings() if spec.transactions else None,
-        connection_probe=msgspec.UNSET if spec.probes_connections(speaks) else False,
-        reconnect_every_ms=msgspec.UNSET if spec.reconnect_every is None else round(spec.reconnect_every.ms),
+        connection_probe=spec.probes_connections(speaks),
+        reconnect_every_ms=None if spec.reconnect_every is None else round(spec.reconnect_every.ms),
         timeouts=_read_timeouts(load),
-        follows_members=True if FOLLOW_MEMBERS in load.metadata.annotations else msgspec.UNSET,
-        response_bodies=False if NO_RESPONSE_BODIES in load.metadata.annotations else msgspec.UNSET,
+        follows_members=FOLLOW_MEMBERS in load.metadata.annotations,
+        response_bodies=NO_RESPONSE_BODIES not in load.metadata.annotations,
     )
 
 
@@ -262,12 +262,12 @@ def _choose_key_prefix(load: LoadTest, restarts: int) -> str:
     return f"{load.metadata.uid[:8]}{suffix}-"
 
 
-def _read_timeouts(load: LoadTest) -> Timeouts | msgspec.UnsetType:
-    """Returns the timeouts that the load's Scenario put in an annotation; UNSET for a LoadTest on its own."""
+def _read_timeouts(load: LoadTest) -> Timeouts:
+    """Returns the timeouts that the load's Scenario put in an annotation; none for a LoadTest on its own."""
     try:
         return msgspec.json.decode(load.metadata.annotations[TIMEOUTS], type=Timeouts)
     except (KeyError, msgspec.DecodeError):
-        return msgspec.UNSET
+        return Timeouts()
 
 
 def build_load_children(

@@ -1,10 +1,12 @@
 """Turns what a load and its pod report into the fields and messages of a LoadTest's status. Pure."""
 
+import re
 import textwrap
 from collections.abc import Mapping
 from typing import Any, Final
 
-from faultlab.contract.load import LoadProgress, LoadStatus
+from faultlab import __version__
+from faultlab.contract.load import OTHER_VERSION, LoadProgress, LoadStatus
 from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab_kube.objects import get_status
 from faultlab_operator.children.ownership import is_terminating
@@ -16,6 +18,10 @@ MAX_DETAIL_LENGTH: Final = 1500
 """How many characters of a container's message are kept. A condition's message may have 2048."""
 MIN_COMPLETED_SHARE: Final = 0.9
 """The share of scheduled operations that a load must complete to count as keeping up."""
+_CONFIG_REFUSED: Final = re.compile(
+    rf"faultlab-load: \S+: ((?:{OTHER_VERSION}|Object contains unknown field).*)"
+)
+"""A load's refusal of another version. One that cannot compare versions does not know the field."""
 _LAST_OWN_EXIT_CODE: Final = 128
 """Higher codes stand for signals. A container runtime reports this one if the program cannot be started."""
 
@@ -105,6 +111,11 @@ def describe_image_problem(load: LoadTest, pod: Mapping[str, Any]) -> str:
             )
         if state_details.get("reason") in ("StartError", "ContainerCannotRun", "RunContainerError"):
             return f"the image {image} cannot run the load: build it FROM the lab's own image ({detail})"
+        if refusal := _CONFIG_REFUSED.search(detail):
+            return (
+                f"the image {image} has another version than the operator ({refusal[1]}): build it FROM the "
+                f"lab's image of version {__version__}, and write its new tag in {field}.image"
+            )
     return ""
 
 

@@ -188,8 +188,7 @@ class LoadsHub:
     async def send_lab_events(self, namespace: str, name: str, lab_events: LabUpdate) -> None:
         """Sends the lab's events to the load, for its page.
 
-        Raises MemberUnreachable if the load pod does not accept them, as a pod of an earlier release does
-        not.
+        Raises MemberUnreachable if the load pod does not accept them.
         """
         await self._post(namespace, name, "lab", msgspec.json.encode(lab_events), poll_after=False)
 

@@ -5,6 +5,7 @@ from typing import Any
 
 import httpx
 
+from faultlab_chaos.contract.version import VERSION, VERSION_HEADER
 from faultlab_cli.cluster.kube import Kube
 
 Answer = httpx.Response | dict[str, Any] | Exception | Callable[[httpx.Request], Any]
@@ -44,6 +45,9 @@ class Cluster:
     def has_pods(self, *pods: dict[str, Any]) -> None:
         """The operator's pods in faultlab-system."""
         self.answers[SYSTEM_PODS] = {"items": list(pods)}
+        for pod in pods:
+            health = httpx.Response(200, headers={VERSION_HEADER: VERSION})
+            self.answers.setdefault(proxied("healthz", pod["metadata"]["name"]), health)
 
 
 def refusal(code: int, reason: str, message: str) -> httpx.Response:

@@ -23,6 +23,7 @@ from typing import Final, Literal
 
 import msgspec
 
+from faultlab import __version__
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.timeouts import Timeouts
 from faultlab.percentiles import percentile
@@ -228,6 +229,10 @@ class OwnClient(msgspec.Struct, frozen=True, rename="camel"):
     final_read_timeout_ms: int = 30_000
 
 
+OTHER_VERSION: Final = "this load has version"
+"""Begins the last words of a load that refuses the configuration of another version."""
+
+
 class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     """The JSON file of `faultlab-load --config FILE`."""
 
@@ -277,7 +282,7 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """The pause between the load's last operation and the final read."""
     fixed_map: bool = False
     """Clients route by the first slot map that they get, and follow no redirect."""
-    follows_members: bool | msgspec.UnsetType = msgspec.UNSET
+    follows_members: bool = False
     """Clients spread over members that join the store, and leave those that have no pod."""
     ca_file: str | None = None
     """The certificate of the CA that signed the servers'; None: clients connect without TLS."""
@@ -291,22 +296,18 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     Without one, each user requests `/`, or connects and hangs up.
     """
     transactions: TransactionSettings | None = None
-    # These are left out of the file unless they are set, because an earlier load refuses unknown fields.
-    client: OwnClient | msgspec.UnsetType = msgspec.UNSET
+    client: OwnClient | None = None
     """The user's own client, for `speaks: client`. It replaces `mix`."""
-    connection_probe: bool | msgspec.UnsetType = msgspec.UNSET
+    connection_probe: bool = True
     """False turns off the probe of new connections: see `faultlab.contract.connections`."""
-    reconnect_every_ms: int | msgspec.UnsetType = msgspec.UNSET
+    reconnect_every_ms: int | None = None
     """The age at which Locust's HTTP clients replace a connection to a service."""
-    timeouts: Timeouts | msgspec.UnsetType = msgspec.UNSET
-    """The Scenario's timeouts, if it sets any that concern the load."""
-    response_bodies: bool | msgspec.UnsetType = msgspec.UNSET
+    timeouts: Timeouts = Timeouts()
+    """The Scenario's timeouts that concern the load."""
+    response_bodies: bool = True
     """False keeps a Scenario's load from sampling error responses."""
-
-    @property
-    def own_client(self) -> OwnClient | None:
-        """The settings of the user's own client, or None if the load uses none."""
-        return self.client if isinstance(self.client, OwnClient) else None
+    version: str = __version__
+    """The operator's version. A load of another version does not start."""
 
     @property
     def longest_operation_s(self) -> float:
@@ -511,12 +512,12 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """
     past_start_up: int | None = None
     """The completed requests to a service that began after the load's start-up, so that a verdict counts
-    them. None from an older load."""
+    them. None if not measured."""
     setup_ns: int = 0
     """How long a load on a service took until its first users were past `on_start`. That includes the Locust
-    file's own setup, and grows while it lasts. 0 from other loads and older ones."""
+    file's own setup, and grows while it lasts. 0 from other loads."""
     members: dict[str, MemberOutcomes] = {}
-    """The outcomes at each member of a store, by pod name. Empty for a service, and from an older load."""
+    """The outcomes at each member of a store, by pod name. Empty for a service."""
 
     @property
     def since_setup_ns(self) -> int:

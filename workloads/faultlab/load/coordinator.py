@@ -250,7 +250,7 @@ class Coordinator(Generic[WorkerT]):
 
         A worker that misses them gets them after its next report.
         """
-        may_grow = bool(self._config.follows_members)
+        may_grow = self._config.follows_members
         self._use_addresses(addresses.merge_addresses(self._addresses, current, may_grow=may_grow))
         if isinstance(self._runner, MasterRunner):
             self._runner.send_message("faultlab-addresses", self._addresses)

@@ -37,12 +37,12 @@ PAUSE_AFTER_FAILURE_S = 0.05
 
 TASK_DURATION_S = 0.25
 """The longest time before a user notices that it should stop."""
-PROTOCOL = DRIVERS[CONFIG.speaks].protocol if CONFIG.own_client is None else "client"
+PROTOCOL = DRIVERS[CONFIG.speaks].protocol if CONFIG.client is None else "client"
 
 
 def _create_worker(number: int) -> StoreWorker:
     """Returns this process's worker: an `OwnClientWorker` if the load has a user's own client."""
-    kind = StoreWorker if CONFIG.own_client is None else OwnClientWorker
+    kind = StoreWorker if CONFIG.client is None else OwnClientWorker
     return kind(
         CONFIG,
         number=number,
@@ -120,7 +120,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
     global successes
     successes = SuccessBuffer(environment.stats, PROTOCOL, time.time)
     gevent.spawn(_flush_successes)
-    if CONFIG.own_client is not None:
+    if CONFIG.client is not None:
         keep_log(Path(CONFIG.data_dir), environment.web_ui)
     coordinator.attach(environment)
     add_routes(coordinator, environment)

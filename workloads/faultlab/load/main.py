@@ -10,8 +10,9 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab import __version__
 from faultlab.contract.addresses import ALL_ADDRESSES, strip_host_brackets
-from faultlab.contract.load import MAX_SEQUENTIAL_KEYS, SERVICE_PROTOCOLS, Keys, LoadConfig
+from faultlab.contract.load import MAX_SEQUENTIAL_KEYS, OTHER_VERSION, SERVICE_PROTOCOLS, Keys, LoadConfig
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab.load import drivers, plan
@@ -32,10 +33,10 @@ def main() -> None:
     """
     options = _build_parser().parse_args()
     try:
-        config = msgspec.json.decode(options.config.read_bytes(), type=LoadConfig)
+        config = _read_config(options.config)
         problem = find_config_problem(config)
         read_login(config)
-    except (OSError, msgspec.DecodeError) as error:
+    except (OSError, ValueError, msgspec.DecodeError) as error:
         problem = str(error)
     if problem:
         print(f"faultlab-load: {options.config}: {problem}", file=sys.stderr)
@@ -46,6 +47,14 @@ def main() -> None:
     except LocustfileError as error:
         print(error, file=sys.stderr)
         sys.exit(2)
+
+
+def _read_config(file: Path) -> LoadConfig:
+    """Raises ValueError for the file of another version, before any field of it can be misread."""
+    fields = msgspec.json.decode(file.read_bytes(), type=dict)
+    if (version := fields.get("version", __version__)) != __version__:
+        raise ValueError(f"{OTHER_VERSION} {__version__}, and the operator has version {version}")
+    return msgspec.json.decode(file.read_bytes(), type=LoadConfig)
 
 
 def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
@@ -61,8 +70,8 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
             host = settings.build_host(config)
             SECRETS.learn_configuration(config.locustfile, host, root, config_file(data_dir))
             mask_output()
-    if config.own_client is not None:
-        own_client.prepare(config.own_client, Path(config.data_dir))
+    if config.client is not None:
+        own_client.prepare(config.client, Path(config.data_dir))
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
     sys.argv = ["locust", *_build_locust_arguments(config, options)]
     import_locust("locust.main")  # patches everything, so only after the checks
@@ -113,10 +122,10 @@ def find_config_problem(config: LoadConfig) -> str | None:
     rate = config.arrival.operations_per_second
     if config.arrival.mode == "constantRate" and (rate is None or rate <= 0):
         return "arrival: constantRate needs operationsPerSecond above 0"
-    if config.own_client is not None or config.speaks == SPEAKS:
+    if config.client is not None or config.speaks == SPEAKS:
         return plan.find_plan_problem(config.shape, config.stop) or own_client.find_config_problem(config)
     is_service_load = config.speaks in SERVICE_PROTOCOLS or config.locustfile is not None
-    if not is_service_load and config.reconnect_every_ms is not msgspec.UNSET:
+    if not is_service_load and config.reconnect_every_ms is not None:
         return f"reconnectEvery: only for a service, and this system speaks {config.speaks}; leave it out"
     return plan.find_plan_problem(config.shape, config.stop) or (
         settings.find_config_problem(config) if is_service_load else drivers.find_config_problem(config)

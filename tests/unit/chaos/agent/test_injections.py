@@ -47,7 +47,7 @@ def injector(monkeypatch):
 
 
 def start_agent():
-    return TestClient(TestServer(server.Agent(Mock(), make_verifier(), "", AsyncMock()).build_app()))
+    return TestClient(TestServer(server.Agent(Mock(), make_verifier(), AsyncMock()).build_app()))
 
 
 def cut(name, lease_ms=3000):

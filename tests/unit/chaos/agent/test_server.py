@@ -36,7 +36,7 @@ async def test_requests_that_arrive_during_a_read_share_the_next_read(monkeypatc
         return json.loads(response.content)["clockMs"]
 
     signer = Signer()
-    app = server.Agent(Mock(), make_verifier(), "", AsyncMock()).build_app()
+    app = server.Agent(Mock(), make_verifier(), AsyncMock()).build_app()
     app.middlewares.append(record_arrival)
     async with TestClient(TestServer(app)) as client:
         manager.read = Mock(side_effect=read_slowly)

@@ -30,7 +30,7 @@ async def lab(monkeypatch):
     async with AsyncExitStack() as stack:
 
         async def start(node=NODE):
-            app = server.Agent(Mock(), make_verifier(node, clock.monotonic), "", AsyncMock()).build_app()
+            app = server.Agent(Mock(), make_verifier(node, clock.monotonic), AsyncMock()).build_app()
             return await stack.enter_async_context(TestClient(TestServer(app)))
 
         yield Mock(start=start, put=manager.put, clock=clock)

@@ -86,7 +86,7 @@ async def test_checks_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.
     node.detect.return_value = Capabilities("", "", ())
     monkeypatch.setattr(server, "InjectionManager", lambda _: node)
     monkeypatch.setattr(server, "capabilities", node)
-    app = server.Agent(Mock(), make_verifier(), "", AsyncMock()).build_app()
+    app = server.Agent(Mock(), make_verifier(), AsyncMock()).build_app()
     async with TestClient(TestServer(app)) as client:
         assert (
             await send_signed(client, "PUT", "/v1/injections", b'{"owner": "lab", "injections": []}')

@@ -5,12 +5,13 @@ import json
 import httpx
 import pytest
 
+from faultlab_chaos.contract.version import VERSION, VERSION_HEADER
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.run import choose_namespace
 
-from tests.unit.cli.cli_cluster import Cluster, operator, refusal
+from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
 
 NAMESPACE = "/api/v1/namespaces/lab"
 CHAOS = {"faultlab.dev/chaos": "enabled"}
@@ -33,6 +34,21 @@ def check(cluster: Cluster, namespace: str = "lab") -> None:
 def test_a_lab_that_is_ready_is_left_as_it_is(ready: Cluster) -> None:
     check(ready)
     assert {request.method for request in ready.asked} == {"GET"}
+
+
+@pytest.mark.parametrize(("headers", "named"), [({VERSION_HEADER: "9.9.9"}, "9.9.9"), ({}, "too old")])
+def test_an_operator_of_another_version_gets_no_run_but_can_be_read(
+    ready: Cluster, headers: dict[str, str], named: str
+) -> None:
+    del ready.answers[NAMESPACE]
+    ready.answers[proxied("healthz")] = httpx.Response(200, headers=headers)
+    ready.answers[proxied("v1/runs")] = httpx.Response(200, headers=headers, text="runs")
+    with pytest.raises(CliError, match=f"operator.*{named}.*command.*{VERSION}.*upgrade"):
+        check(ready)
+    assert {request.method for request in ready.asked} == {"GET"}
+    pod = OperatorPod(ready.kube())
+    pod.await_ready(pytest.fail)
+    assert pod.get("/v1/runs").text == "runs"
 
 
 def test_missing_crds_are_reported_with_how_to_install_them(ready: Cluster) -> None:

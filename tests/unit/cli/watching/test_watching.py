@@ -103,12 +103,6 @@ def test_nobody_waits_for_a_world_that_has_ended(lab: Cluster) -> None:
         next(updates)
 
 
-def test_an_operator_without_the_stream_is_reported_as_older(lab: Cluster) -> None:
-    lab.answers[proxied("v1/lab/stream")] = httpx.Response(404, text="404: Not Found")
-    with pytest.raises(CliError, match="older version"):
-        next(follow(OperatorPod(lab.kube()), 0))
-
-
 def test_the_past_is_over_once_the_present_is_reached() -> None:
     def updates() -> Iterator[Change]:
         yield Lab(1000)

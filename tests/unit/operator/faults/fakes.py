@@ -1,7 +1,7 @@
 """A cluster without Kubernetes: the operator's cache as the API server, agents with a kernel of their own."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -64,6 +64,8 @@ class FakeAgents:
     """Pod name -> IP."""
     ipv6: dict[str, str] = field(default_factory=dict)
     """Pod name -> its IPv6 address, if it has one beside."""
+    outdated: set[str] = field(default_factory=set)
+    """Nodes whose agent has another version."""
     unable: set[str] = field(default_factory=set)
     """Nodes that cannot drop packets."""
     down: set[str] = field(default_factory=set)
@@ -105,6 +107,9 @@ class FakeAgents:
                     for rule in injection.drop_rules
                 ]
         return InjectionsStatus(tuple(states))
+
+    async def find_version_mismatch(self, nodes: Iterable[str]) -> str:
+        return "".join(f"{node} has another version" for node in self.outdated.intersection(nodes))
 
     async def fetch_capabilities(self, node: str) -> Capabilities:
         await self._asked(node)

@@ -1,6 +1,5 @@
 """`faultlab doctor --context`, from the nodes and their agents' answers to the output and the exit code."""
 
-import json
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import AsyncMock, Mock
@@ -14,9 +13,7 @@ from faultlab_chaos.contract.signing import Response
 from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.contract import CapabilityCheck
-from faultlab_cli.cluster.kube import ApiError
 from faultlab_cli.doctor.nodes import fetch_support, print_support
-from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.core.cache import Cache
 from faultlab_operator.errors import KubeError
@@ -41,6 +38,7 @@ class Cluster(Agents):
         super().__init__(Cache(), Mock(), "faultlab-system", Mock(value="key"))
         self.list_ids: list[dict[str, Any]] = []
         self.answers: dict[str, Capabilities] = {}
+        self.mismatches: dict[str, str] = {}
         self.kube = SimpleNamespace(list=AsyncMock(return_value=self.list_ids))
 
     def add_node(self, name: str, pool: str = "lab", **fields: Any) -> None:
@@ -50,12 +48,14 @@ class Cluster(Agents):
         metadata = {"name": name, "namespace": self.namespace, "labels": {APP_NAME: AGENT_APP}}
         self._cache.put({"kind": "Pod", "metadata": metadata, "spec": AGENT_SPEC | spec, "status": status})
 
-    def add(self, node: str, lacks: str = "", does_not_know: str = "") -> None:
+    def add(self, node: str, lacks: str = "") -> None:
         self.add_node(node)
         self.add_agent(node, {"nodeName": node}, RUNNING)
-        known = [name for name in CHECKED if name != does_not_know]
-        found = tuple(Capability(name, name != lacks, f"no {name}", f"get {name}") for name in known)
+        found = tuple(Capability(name, name != lacks, f"no {name}", f"get {name}") for name in CHECKED)
         self.answers[node] = Capabilities("0.3.0", "6.1", found)
+
+    async def _compare_version(self, node: str) -> str:
+        return self.mismatches.get(node, "")
 
     async def _send(self, _method: str, node: str, *_request: Any) -> Response:
         self.get_address(node)
@@ -101,15 +101,19 @@ async def test_a_missing_capability_is_shown_with_its_faults_and_the_reason_that
     assert_mentions(text, f"cannot {faults} why", reason, f"get {lacks}", "node sound")
 
 
-async def test_an_older_agent_cannot_do_what_it_does_not_know(capsys: pytest.CaptureFixture[str]) -> None:
+async def test_an_agent_of_another_version_leaves_its_node_unchecked() -> None:
     cluster = Cluster()
-    cluster.add("old", does_not_know="http")
-    code, _ = await cluster.doctor(Output.json)
-    document = json.loads(capsys.readouterr().out)
-    assert (code, document["allSupported"]) == (1, False)
-    refused = [fault for fault in document["nodes"][0]["faults"] if fault["state"] == "unsupported"]
-    assert {fault["kind"] for fault in refused} == {"HttpFault"}
-    assert "its agent is older" in refused[0]["reason"]
+    cluster.add("old")
+    cluster.mismatches["old"] = "the agent has version 0.0.1"
+    code, text = await cluster.doctor()
+    assert code == 2
+    assert_mentions(text, "0.0.1", "rollout status")
+
+
+def test_every_capability_that_a_fault_needs_is_checked() -> None:
+    for kind in FAULTS.values():
+        needs = {kind.needs, *(name for variant in kind.variants for name in variant.needs)}
+        assert needs - {""} <= set(CHECKED)
 
 
 def _taints(*keys: str) -> dict[str, Any]:
@@ -171,11 +175,6 @@ async def test_without_the_right_to_list_nodes_the_answer_is_incomplete() -> Non
     assert code == 2
     assert "node sound" in text
     assert "cannot list nodes" in text
-
-
-def test_an_operator_without_the_route_is_called_too_old() -> None:
-    with pytest.raises(CliError, match="too old"):
-        fetch_support(Mock(get=Mock(side_effect=ApiError(404, {"message": "404: Not Found"}))))
 
 
 def test_a_failed_check_carries_its_remedy(monkeypatch: pytest.MonkeyPatch) -> None:

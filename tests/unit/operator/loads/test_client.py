@@ -59,8 +59,8 @@ async def test_the_login_of_somebody_elses_system_reaches_a_client_only_if_it_op
     assert "theirs" not in str(pod or lab.get("Pod", "mine-load"))
     data = (lab.get("ConfigMap", "mine-load-config") or {})["data"]
     config = msgspec.json.decode(data["config.json"], type=LoadConfig)
-    assert config.own_client is not None
-    assert (config.login_dir, config.locustfile, config.own_client.code.place) == (None, None, "client.py")
+    assert config.client is not None
+    assert (config.login_dir, config.locustfile, config.client.code.place) == (None, None, "client.py")
 
 
 async def test_a_system_that_speaks_client_gets_no_other_load(lab: Lab) -> None:

@@ -29,6 +29,12 @@ NOTE = "the nemesis left out slowDisk, fullDisk, because node node-2 cannot do t
 class Agents:
     """Fake agents whose third node cannot intercept system calls."""
 
+    def list_nodes(self) -> list[str]:
+        return []
+
+    async def find_version_mismatch(self, _nodes: list[str]) -> str:
+        return ""
+
     async def fetch_capabilities(self, node: str) -> Capabilities:
         disk = Capability("disk", node != "node-2", "its kernel is too old")
         return Capabilities(

@@ -2,7 +2,6 @@
 
 from typing import Any
 
-import msgspec
 import pytest
 
 from faultlab.contract.load import LoadPace
@@ -105,7 +104,7 @@ def test_mistakes_are_refused(entries: list[dict[str, str]], of_requests: bool, 
 @pytest.mark.parametrize(
     ("fields", "timeouts"),
     [
-        ({}, msgspec.UNSET),
+        ({}, Timeouts()),
         ({"requestTimeout": "9s"}, Timeouts(9000)),
         ({"endpointTimeouts": [POLL]}, Timeouts(2000, {"GET /changes": 40_000})),
     ],

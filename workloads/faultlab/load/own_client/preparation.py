@@ -19,7 +19,7 @@ PACKAGES: list[str] = []
 
 def find_config_problem(config: LoadConfig) -> str | None:
     """Describes a setting that does not fit the user's own client; None if there is none."""
-    client = config.own_client
+    client = config.client
     if client is None or config.speaks != SPEAKS or config.locustfile is not None:
         return f"client and speaks: {SPEAKS} need each other, and no locustfile"
     workload = CLIENT_WORKLOADS.get(client.workload)

@@ -68,8 +68,8 @@ class OwnClientWorker(StoreWorker):
         together: TaskRunner,
         clock: Callable[[], int] = time.monotonic_ns,
     ) -> None:
-        assert config.own_client is not None
-        self._own_client = config.own_client
+        assert config.client is not None
+        self._own_client = config.client
         code = self._own_client.code
         source = locate_working_copy(self._own_client.code, Path(config.data_dir))
         path = [*code.env.get("PYTHONPATH", "").split(":"), *PACKAGES]

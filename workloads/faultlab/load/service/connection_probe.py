@@ -35,7 +35,7 @@ class ConnectionProbe:
     def __init__(self, config: LoadConfig, start_ns: int) -> None:
         self._service = config.members[0]
         self._start_ns = start_ns
-        self._is_enabled = config.held_back and config.connection_probe is not False
+        self._is_enabled = config.held_back and config.connection_probe
         self._output = Path(config.data_dir, "connections.log")
         self._process: subprocess.Popen[bytes] | None = None
 

@@ -18,7 +18,7 @@ PAUSE_AFTER_FAILURE_S: Final = 0.05
 def _timeout_ms(config: LoadConfig) -> float:
     """Returns `operationTimeout`, unless the scenario gives these users' only endpoint more time."""
     key = "GET /" if config.speaks == "http" else "TCP connect"
-    if config.timeouts and config.timeouts.find_entry(key):
+    if config.timeouts.find_entry(key):
         return max(config.operation_timeout_ms, config.timeouts.timeout_ms_for(key))
     return config.operation_timeout_ms
 

@@ -21,7 +21,6 @@ from faultlab.contract.audits import TIMEOUT_VARIABLE, read_audit_timeout_s
 from faultlab.contract.load import LoadConfig, LoadStatus
 from faultlab.contract.locustfile.left_behind import append_misses
 from faultlab.contract.locustfile.variables import FURTHER_FILES_VARIABLE
-from faultlab.contract.timeouts import Timeouts
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.routes import add_routes
 from faultlab.load.service import (
@@ -144,7 +143,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
         gc.freeze()  # Everything is imported by now, and need not be scanned again.
         gc.set_threshold(YOUNG_OBJECTS)
         keep_alive.install()
-        if CONFIG.reconnect_every_ms is not msgspec.UNSET:
+        if CONFIG.reconnect_every_ms is not None:
             reconnecting.install(CONFIG.reconnect_every_ms, CONFIG.workers)
     if not isinstance(environment.runner, WorkerRunner):
         PROBE.start()
@@ -193,7 +192,7 @@ def _load_classes() -> dict[str, Any]:
         user = default_users.create_default_user_class(CONFIG, _take_turn)
         return {user.__name__: user}
     own_settings.set_variables(CONFIG.locustfile, build_host(CONFIG))
-    dead_peers.install((CONFIG.timeouts or Timeouts()).longest_ms)
+    dead_peers.install(CONFIG.timeouts.longest_ms)
     response_times.watch_sleeps()
     os.environ[TIMEOUT_VARIABLE] = str(math.ceil(AUDIT_TIMEOUT_S))
     classes: dict[str, Any] = {}

@@ -9,7 +9,6 @@ import msgspec
 from gevent import getcurrent
 
 from faultlab.contract.load import LoadConfig, LoadPace
-from faultlab.contract.timeouts import Timeouts
 from faultlab.contract.users import TASK, USER_STOPPED, ExceptionTally, PrecedingOutcome
 from faultlab.history.events import EventType
 from faultlab.load.recorder import history_path, late_path
@@ -107,7 +106,7 @@ class ServiceWorker(BaseWorker):
         self, config: LoadConfig, log: UserLog, ending: LoadEnding, *, number: int, start_ns: int
     ) -> None:
         paths = history_path(config.data_dir, number), late_path(config.data_dir, number)
-        timeouts = config.timeouts or Timeouts()
+        timeouts = config.timeouts
         self._long_requests = LongRequests(timeouts)
         self._silent_ns = max(FIRST_REQUEST_TIMEOUT_NS, round(timeouts.longest_ms * 1e6))
         recorder = RequestRecorder(
@@ -135,7 +134,7 @@ class ServiceWorker(BaseWorker):
         self._open: set[OpenRequest] = set()
         self._first_error: tuple[int, str] | None = None
         self._has_requested = False
-        self._keeps_bodies = config.held_back and config.response_bodies is not False
+        self._keeps_bodies = config.held_back and config.response_bodies
         self._sampler = ResponseSampler()
         self._response_times = ResponseTimes()
         self.reporting: dict[Any, OpenRequest] = {}
