@@ -535,7 +535,6 @@ class FaultResource(Resource):
         Rule(
             UNCHANGED,
             "a fault cannot be changed once it exists: delete it (which heals it) and create another",
-            transition=True,
         ),
     )
 

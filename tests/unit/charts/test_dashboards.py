@@ -143,8 +143,8 @@ def test_dashboards_are_config_maps_for_the_sidecar_when_wanted() -> None:
 
 
 def test_pod_monitor_finds_members_by_the_port_and_labels_that_they_have() -> None:
-    from faultlab_operator.api import RaftCluster
     from faultlab_operator.systems.raft.children import build_raft_children
+    from faultlab_operator.systems.raft.resource import RaftCluster
 
     cluster = RaftCluster.parse({"metadata": {"name": "c", "namespace": "n", "uid": "u"}, "spec": {}})
     template = one(build_raft_children(cluster, "image"), "StatefulSet", "c")["spec"]["template"]

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_operator.api import KINDS
+from faultlab_operator.kinds import KINDS
 
 from tests.support.sentences import assert_mentions
 from tests.unit.charts.chart_lab import CHART, NAMESPACE, one, render

@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab_operator.api import KINDS
+from faultlab_operator.kinds import KINDS
 
 from tests.unit.charts.chart_cluster import Cluster
 from tests.unit.charts.chart_lab import NAMESPACE

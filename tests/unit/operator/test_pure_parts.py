@@ -11,8 +11,8 @@ from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_kube.merge_patch import apply_merge_patch, compute_merge_patch
 from faultlab_kube.quantities import parse_quantity
-from faultlab_operator.api import RaftCluster
 from faultlab_operator.kube.conditions import set_condition
+from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.summary import summarize
 from faultlab_operator.systems.raft.validation import find_spec_problem
 

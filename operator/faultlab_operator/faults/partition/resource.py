@@ -331,7 +331,6 @@ class NetworkPartition(FaultResource):
         Rule(
             UNCHANGED,
             "a partition cannot be changed once it exists: delete it (which heals it) and create another",
-            transition=True,
         ),
     )
 

@@ -8,9 +8,11 @@ from typing import Any, get_args
 import pytest
 
 from faultlab_kube.quantities import parse_quantity
-from faultlab_operator.api import API_VERSION, KINDS, Scenario
 from faultlab_operator.faults.partition.resource import TopologyType
+from faultlab_operator.kinds import KINDS
+from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.scenario.manifests import build_all_manifests
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support import ROOT
 from tests.support.sentences import Fact, assert_mentions

@@ -7,9 +7,11 @@ from typing import Any
 
 import pytest
 
-from faultlab_operator.api import KINDS, Duration, generate
+from faultlab_operator.api import generate
 from faultlab_operator.api.generate import build_crd, load_crds, main
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.kinds import KINDS
+from faultlab_operator.resources.duration import Duration
 
 
 @pytest.mark.parametrize(

@@ -9,9 +9,10 @@ import pytest
 import yaml
 
 from faultlab.contract.member import PeerAddress
-from faultlab_operator.api import LoadTest, RaftCluster
 from faultlab_operator.loads.pod import SecretCopy, build_load_children
+from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.systems.raft.children import Membership, build_raft_children, list_peer_addresses
+from faultlab_operator.systems.raft.resource import RaftCluster
 
 GOLDEN = Path(__file__).parent / "golden"
 IMAGE = "faultlab/faultlab:0.1.0"

@@ -2,9 +2,9 @@
 
 import pytest
 
-from faultlab_operator.api import NetworkPartition
 from faultlab_operator.core import Key
 from faultlab_operator.faults.errors import Refusal
+from faultlab_operator.faults.partition.resource import NetworkPartition
 from faultlab_operator.faults.scope import find_scope
 
 from tests.support.fake_clocks import ManualClock

@@ -12,7 +12,6 @@ from faultlab.contract.load import Arrival, LoadChange, LoadPace, LoadStatus, Lo
 from faultlab.contract.run import VerdictDocument
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
-from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.load_calibration import LATE_MS, build_calibration_notes
@@ -20,6 +19,7 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.judge.windows import find_steady_window
 from faultlab_operator.scenario.load_calibration import choose_reduced_rate
+from faultlab_operator.scenario.resource import ScenarioSpec
 
 from tests.support.sentences import assert_mentions, find_mention
 from tests.unit.operator.judge.sample import CUT_AT, HEALED_AT, LOAD_ENDS, MS, SPEC, S, Sample, sample

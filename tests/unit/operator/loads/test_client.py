@@ -15,9 +15,9 @@ from faultlab.masking.manifests import describe_placeholder_problem, mask_manife
 from faultlab_cli.errors import CliError
 from faultlab_cli.own_client.new import render_starter_files
 from faultlab_cli.simulated.admission import Admission
-from faultlab_operator.api import Scenario
 from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
+from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems.existing.own_client import ClientReader, infer_leader
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 

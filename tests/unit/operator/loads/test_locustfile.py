@@ -10,9 +10,9 @@ from aiohttp import ClientSession, web
 from aiohttp.test_utils import TestServer
 
 from faultlab.contract.load import OTHER_VERSION, LoadConfig
-from faultlab_operator.api import LoadTest
 from faultlab_operator.loads.own_code import CannotStart, read_ca_certificates
 from faultlab_operator.loads.pod import build_load_children
+from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.members.loads import LoadsHub
 from faultlab_operator.systems.contract import Tls
 

@@ -8,8 +8,8 @@ import msgspec
 import pytest
 
 from faultlab.contract.load import LoadConfig
-from faultlab_operator.api import LoadTest
 from faultlab_operator.errors import Blocked
+from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.loads.secrets import MAX_TOTAL_BYTES, copy_secrets
 
 from tests.support.polling import until

@@ -9,7 +9,6 @@ import msgspec
 
 from faultlab.contract.load import LoadOffer, LoadStatus, LoadWindow
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
 from faultlab_operator.scenario.environment import (
@@ -33,6 +32,7 @@ from faultlab_operator.scenario.environment import (
     Progress,
 )
 from faultlab_operator.scenario.phases import plan
+from faultlab_operator.scenario.resource import ScenarioSpec
 
 DEMO = Key("RaftCluster", "lab", "demo")
 EPOCH = datetime(2026, 1, 31, tzinfo=UTC)

@@ -7,14 +7,15 @@ from typing import Any, cast
 
 import pytest
 
-from faultlab_operator.api import NetworkPartition, Scenario
 from faultlab_operator.core import Key
+from faultlab_operator.faults.partition.resource import NetworkPartition
 from faultlab_operator.faults.state import HEAL_NOW
 from faultlab_operator.scenario.environment import ApplySystem, ChangeSystem, CreateFault, HealFault
 from faultlab_operator.scenario.kubernetes import KubernetesEnvironment
 from faultlab_operator.scenario.manifests import build_fault_manifest, build_load_manifest
 from faultlab_operator.scenario.observation import observe_load
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
+from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run import OngoingRun
 
 from tests.support.sentences import assert_mentions

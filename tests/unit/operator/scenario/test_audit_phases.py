@@ -8,8 +8,8 @@ import pytest
 
 from faultlab.contract.audits import TIMEOUT_VARIABLE
 from faultlab.contract.load import LoadPace
-from faultlab_operator.api import Scenario, ScenarioSpec
 from faultlab_operator.scenario.manifests import build_load_manifest
+from faultlab_operator.scenario.resource import Scenario, ScenarioSpec
 from faultlab_operator.scenario.steady.validation import find_steady_state_errors
 
 from tests.unit.operator.scenario.simulated_world import DEMO, SimulatedWorld, spec

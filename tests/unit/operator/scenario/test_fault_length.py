@@ -12,7 +12,6 @@ import yaml
 
 from faultlab.contract.load import LoadPace
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.api import Scenario, ScenarioSpec
 from faultlab_operator.common.times import format_time
 from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.runs.recorder import Recorder
@@ -26,6 +25,7 @@ from faultlab_operator.scenario.environment import (
 )
 from faultlab_operator.scenario.fault_length import describe_shortfall
 from faultlab_operator.scenario.phases import Step, plan
+from faultlab_operator.scenario.resource import Scenario, ScenarioSpec
 from faultlab_operator.scenario.steady.last_periods import MAX_OVERTIME_S, LastPeriods
 from faultlab_operator.scenario.steady.validation import find_steady_state_errors
 from faultlab_operator.systems import SYSTEMS

@@ -8,7 +8,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab_operator.api import Scenario
 from faultlab_operator.common.times import format_time
 from faultlab_operator.faults.state import parse_fault
 from faultlab_operator.runs.record import read_record
@@ -17,6 +16,7 @@ from faultlab_operator.scenario.environment import CreateFault
 from faultlab_operator.scenario.hit_by import replace_references
 from faultlab_operator.scenario.observation import observe_fault
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.sentences import Fact, Mentioning
 from tests.unit.operator.idle_time import skip_idle_time

@@ -7,14 +7,15 @@ from typing import Any
 
 import pytest
 
-from faultlab_operator.api import NetworkPartition, Scenario
 from faultlab_operator.core import Key
+from faultlab_operator.faults.partition.resource import NetworkPartition
 from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.runs.record import read_record
 from faultlab_operator.scenario.manifests import build_fault_manifest, build_load_manifest
 from faultlab_operator.scenario.observation import observe_load
 from faultlab_operator.scenario.other_loads import describe_interference
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.sentences import assert_mentions, find_mention
 from tests.unit.operator.idle_time import skip_idle_time

@@ -9,8 +9,8 @@ import pytest
 
 from faultlab.contract.load import LoadChange, LoadOffer, LoadPace, LoadWindow
 from faultlab.contract.replacement import Replacement
-from faultlab_operator.api import NetworkPartition
 from faultlab_operator.common.times import format_time, parse_time
+from faultlab_operator.faults.partition.resource import NetworkPartition
 from faultlab_operator.scenario.environment import (
     BeginPlan,
     ChangeSystem,

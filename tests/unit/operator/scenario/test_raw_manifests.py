@@ -7,9 +7,9 @@ import pytest
 import yaml
 
 from faultlab.contract.labels import SCENARIO
-from faultlab_operator.api import Scenario
 from faultlab_operator.scenario.manifests import build_system_manifest, get_own_systems
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout, find_spec_errors
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.sentences import Mentioning, assert_mentions
 

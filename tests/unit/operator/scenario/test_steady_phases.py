@@ -9,10 +9,10 @@ import pytest
 import yaml
 
 from faultlab.contract.load import LoadPace
-from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.common.times import format_time
 from faultlab_operator.runs.early_end import EarlyEnd
 from faultlab_operator.scenario.environment import CreateFault, HealFault, OfferAtMost
+from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.steady.validation import find_steady_state_errors
 
 from tests.support.sentences import assert_mentions

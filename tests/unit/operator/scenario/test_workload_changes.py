@@ -10,12 +10,12 @@ import pytest
 
 from faultlab.contract.load import FOLLOW_MEMBERS
 from faultlab_kube.merge_patch import apply_merge_patch
-from faultlab_operator.api import Scenario
 from faultlab_operator.core import Key
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.manifests import build_load_manifest
 from faultlab_operator.scenario.raw.changes import describe_pending_change, find_change_errors
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
+from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.spec_patches import build_changed_manifests
 
 from tests.support.sentences import Fact, Mentioning, find_mention

@@ -97,11 +97,21 @@ data:
       "readEveryMember": false,
       "quietMs": 0,
       "fixedMap": false,
+      "followsMembers": false,
       "caFile": null,
       "serverName": null,
       "options": {},
       "locustfile": null,
-      "transactions": null
+      "transactions": null,
+      "client": null,
+      "connectionProbe": true,
+      "reconnectEveryMs": null,
+      "timeouts": {
+        "requestMs": 2000.0,
+        "endpointsMs": {}
+      },
+      "responseBodies": true,
+      "version": "0.6.0"
     }
 ---
 apiVersion: v1

@@ -9,7 +9,6 @@ import pytest
 from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab.contract.web_ui import Mark
 from faultlab.history.events import Event
-from faultlab_operator.api import Scenario
 from faultlab_operator.judge.expectations import find_expectation_errors
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
@@ -18,6 +17,7 @@ from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.dry_run import find_faults_without_targets
 from faultlab_operator.scenario.manifests import build_fault_manifest
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.sentences import Fact, assert_mentions, mentions
 from tests.unit.operator.judge.sample import MS, Sample, at

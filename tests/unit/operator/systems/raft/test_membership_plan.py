@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from faultlab.contract.member import EXIT_DATA, ConfigurationStatus, PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.api import Condition, RaftCluster, RaftClusterStatus
+from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import build_initial_membership, list_member_names
 from faultlab_operator.systems.raft.membership.conditions import (
     MembershipResult,
@@ -25,6 +25,7 @@ from faultlab_operator.systems.raft.membership.configuration import (
 )
 from faultlab_operator.systems.raft.membership.plan import get_ordinal, plan_membership, plan_request
 from faultlab_operator.systems.raft.membership.refusals import find_replaced_pods, pick_member_to_replace
+from faultlab_operator.systems.raft.resource import RaftCluster, RaftClusterStatus
 
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.fake_members import configured

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from faultlab.contract.member import PeerProgress
-from faultlab_operator.api import RaftCluster
 from faultlab_operator.children.apply import REAPPLY_S
 from faultlab_operator.children.common import IMAGE_ID
 from faultlab_operator.core import Key, Settings
 from faultlab_operator.faults.pod.workloads import RESTARTED_AT
 from faultlab_operator.systems.raft.children import build_raft_selector
+from faultlab_operator.systems.raft.resource import RaftCluster
 
 from tests.support.polling import until
 from tests.support.sentences import assert_mentions

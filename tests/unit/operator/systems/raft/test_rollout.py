@@ -7,11 +7,11 @@ import pytest
 
 from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.api import RaftCluster, RaftClusterStatus
 from faultlab_operator.children.rollout import STUCK_AFTER_S, pick_next_to_restart
 from faultlab_operator.common.times import format_time
 from faultlab_operator.systems.raft.children import build_initial_membership
 from faultlab_operator.systems.raft.membership import MembershipResult
+from faultlab_operator.systems.raft.resource import RaftCluster, RaftClusterStatus
 from faultlab_operator.systems.raft.rollout import MAX_LAG_ENTRIES, observe_members
 from faultlab_operator.systems.raft.status import build_cluster_status, derive_rollout_event, is_rolled_out
 from faultlab_operator.systems.raft.summary import summarize
