@@ -120,7 +120,7 @@ class Agents:
         mismatch = next(filter(None, mismatches), "")
         return mismatch and (
             f"{mismatch}: wait for `kubectl -n {self.namespace} rollout status daemonset/{AGENT_APP}`, or "
-            "give both the same image"
+            "install the agents with the operator's image"
         )
 
     async def _compare_version(self, node: str) -> str:

@@ -8,11 +8,10 @@ from urllib.parse import urlsplit
 import pytest
 from typer.testing import CliRunner, Result
 
-from faultlab_cli.docs import display, topics
+from faultlab_cli.docs import display, server, topics
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.terminal import browser
-from faultlab_course.cli.learn import web_launcher
 from faultlab_operator.manual import pages
 
 from tests.support import ROOT
@@ -147,10 +146,10 @@ def test_a_browser_gets_the_site_and_keeps_the_anchor(site: Path, opened: list[s
 def test_the_home_page_is_served_for_the_lessons_even_if_the_usual_port_is_taken(
     opened: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(web_launcher, "run_application", AsyncMock())
+    monkeypatch.setattr(server, "run_application", AsyncMock())
     with socket.create_server(("127.0.0.1", 0)) as taken:
         usual = taken.getsockname()[1]
-        monkeypatch.setattr(web_launcher, "PREFERRED_PORT", usual)
+        monkeypatch.setattr(server, "PREFERRED_PORT", usual)
         docs()
     (address,) = map(urlsplit, opened)
     assert (address.scheme, address.hostname, address.path) == ("http", "127.0.0.1", "/index.html")
@@ -166,7 +165,7 @@ def test_a_pipe_gets_the_home_page_and_no_server_even_on_a_desktop(monkeypatch: 
 
 
 def test_without_a_site_every_page_is_served(opened: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(web_launcher, "run_application", AsyncMock())
+    monkeypatch.setattr(server, "run_application", AsyncMock())
     docs("leases")
     docs("leases", "--serve")
     addresses = [(url.scheme, url.path, url.fragment) for url in map(urlsplit, opened)]
@@ -177,8 +176,8 @@ def test_without_a_site_every_page_is_served(opened: list[str], monkeypatch: pyt
 def test_pages_without_lessons_leave_the_courses_port_free(
     opened: list[str], monkeypatch: pytest.MonkeyPatch, unused_tcp_port: int
 ) -> None:
-    monkeypatch.setattr(web_launcher, "run_application", AsyncMock())
-    monkeypatch.setattr(web_launcher, "PREFERRED_PORT", unused_tcp_port)
+    monkeypatch.setattr(server, "run_application", AsyncMock())
+    monkeypatch.setattr(server, "PREFERRED_PORT", unused_tcp_port)
     docs()
     assert urlsplit(opened[0]).port != unused_tcp_port
 

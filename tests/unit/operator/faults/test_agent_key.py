@@ -12,6 +12,7 @@ from aiohttp import web
 
 from faultlab_chaos.contract.errors import ChallengeStale, SignatureInvalid
 from faultlab_chaos.contract.signing import Verifier
+from faultlab_chaos.contract.version import VERSION, VERSION_HEADER
 from faultlab_operator.core import Cache, SystemClock
 from faultlab_operator.errors import SecretUnusable
 from faultlab_operator.faults import agents as agents_module
@@ -120,6 +121,9 @@ class FakeAgent:
     def __init__(self) -> None:
         self.key, self.asked = "", 0
 
+    async def health(self, _request: web.Request) -> web.Response:
+        return web.Response(headers={VERSION_HEADER: VERSION})
+
     async def active(self, request: web.Request) -> web.Response:
         self.asked += 1
         assert self.key not in str(request.headers)
@@ -136,7 +140,7 @@ class FakeAgent:
 async def agent(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[FakeAgent]:
     fake = FakeAgent()
     app = web.Application()
-    app.add_routes([web.get("/v1/injections", fake.active)])
+    app.add_routes([web.get("/v1/injections", fake.active), web.get("/healthz", fake.health)])
     runner = web.AppRunner(app, shutdown_timeout=0.1)
     await runner.setup()
     await web.TCPSite(runner, NODE_ADDRESS, 0).start()

@@ -9,7 +9,7 @@ import pytest
 from aiohttp import ClientSession, web
 from aiohttp.test_utils import TestServer
 
-from faultlab.contract.load import OTHER_VERSION, LoadConfig
+from faultlab.contract.load import LoadConfig
 from faultlab_operator.loads.own_code import CannotStart, read_ca_certificates
 from faultlab_operator.loads.pod import build_load_children
 from faultlab_operator.loads.resource import LoadTest
@@ -137,10 +137,6 @@ async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not
     [
         ("Pending", {"waiting": {"reason": "ErrImagePull"}}),
         ("Failed", {"terminated": {"reason": "StartError", "exitCode": 128}}),
-        *(
-            ("Failed", {"terminated": {"exitCode": 2, "message": f"faultlab-load: /load.json: {words}"}})
-            for words in (f"{OTHER_VERSION} 9.9.9", "Object contains unknown field `version`")
-        ),
     ],
 )
 async def test_a_standing_load_gets_a_new_pod_once_its_image_is_corrected(

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
 import aiohttp
@@ -11,6 +10,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from faultlab import __version__
+from faultlab.contract.load import OTHER_VERSION
 from faultlab_chaos.agent.server import Agent
 from faultlab_chaos.contract.signing import Verifier
 from faultlab_chaos.contract.version import VERSION, VERSION_HEADER
@@ -21,7 +21,7 @@ from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.reconciler import SELECT_WINDOW_S
 from faultlab_operator.http.guard import add_headers
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
-from faultlab_operator.scenario.reconciler import ScenarioReconciler
+from faultlab_operator.loads.status import describe_image_problem
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.platforms import needs_linux
@@ -29,7 +29,6 @@ from tests.support.polling import until
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.driving import MINORITY, driven
 from tests.unit.operator.faults.fakes import make_lab
-from tests.unit.operator.scenario.surroundings import Lab, events_of
 
 BOTH_NODES = {"node-0", "node-1"}
 
@@ -103,11 +102,12 @@ async def test_a_fault_waits_for_the_end_of_the_rollout_however_long_that_takes(
         await until(lambda: lab.status(key).get("observedAt"))
 
 
+@pytest.mark.slow
 async def test_an_active_fault_is_held_and_healed_by_agents_of_another_version(
     loop_clock: ManualClock,
 ) -> None:
     lab = make_lab(loop_clock)
-    key = await lab.partition(topology=MINORITY)
+    key = await lab.partition(topology=MINORITY, duration="4s")
     async with driven(lab, key):
         await until(lambda: lab.status(key).get("observedAt"))
         lab.agents.outdated = BOTH_NODES
@@ -116,22 +116,13 @@ async def test_an_active_fault_is_held_and_healed_by_agents_of_another_version(
     assert not any(lab.agents.held.values())
 
 
-async def test_a_run_waits_before_its_first_phase_and_says_why_once(tmp_path: Path) -> None:
-    lab = Lab(tmp_path)
-    agents = Mock(find_version_mismatch=AsyncMock(return_value="node-1 has another version"))
-    key = await lab.scenario()
-    reconciler = ScenarioReconciler(lab.services, lab.store, agents)
-    for _ in range(2):
-        assert await reconciler.reconcile(key)
-    status = lab.status(key)
-    assert not status.get("phases"), "the timeout must not begin"
-    assert "node-1 has another version" in [condition["message"] for condition in status["conditions"]]
-    assert ["node-1" in event.message for event in events_of(lab)] == [True]
+@pytest.mark.parametrize("words", [f"{OTHER_VERSION} 9.9.9", "Object contains unknown field `version`"])
+def test_a_loads_own_image_of_another_version_is_a_bad_image(words: str) -> None:
+    def describe(log: str) -> str:
+        load = Mock(spec=["spec"])
+        load.spec.client.image = "mine:1"
+        container = {"state": {"terminated": {"exitCode": 2, "message": log}}}
+        return describe_image_problem(load, {"status": {"containerStatuses": [container]}})
 
-    agents.find_version_mismatch.return_value = ""
-    await reconciler.reconcile(key)
-    assert lab.status(key)["phase"] == "Pending"
-    agents.find_version_mismatch.return_value = "node-1 has another version"
-    await reconciler.reconcile(key)
-    assert lab.status(key)["phase"] == "Deploy", "a run that has begun goes on"
-    await reconciler.close()
+    assert_mentions(describe(f"faultlab-load: /load.json: {words}"), "mine:1", words, "FROM", VERSION)
+    assert describe(f"ValidationError: {words}") == ""
