@@ -1,11 +1,13 @@
 """Building blocks shared by all child objects: owners, labels, security settings and probes."""
 
 import hashlib
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
 
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
+from faultlab_operator.core.images import PullPolicies
 from faultlab_operator.resources.base import API_VERSION, Metadata
 from faultlab_operator.resources.containers import Resources
 
@@ -15,6 +17,10 @@ IMAGE_ID: Final = "faultlab.dev/image-id"
 """The pod annotation that holds the id of the build of the lab's image with which the pod was created."""
 
 Object = dict[str, Any]
+Mount = tuple[str, str, Object]
+"""A read-only volume's name, its path in the container, and its source."""
+
+POD_NAME_VARIABLE: Final = {"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
 
 
 def build_owner_reference(kind: str, owner: Metadata) -> Object:
@@ -116,3 +122,50 @@ CONTAINER_SECURITY: Final[Object] = {
     "seccompProfile": {"type": "RuntimeDefault"},
 }
 """The security context that the Pod Security level `restricted` requires."""
+
+
+def mount_config(config_map: str) -> Mount:
+    """Returns the mount of a ConfigMap from `build_config_map`, where `build_lab_container` expects it."""
+    return "config", "/config", {"configMap": {"name": config_map}}
+
+
+def build_lab_container(name: str, image: str, pulls: PullPolicies, *program: str) -> Object:
+    """Returns the common fields of a container that runs one of the lab's programs with its configuration."""
+    return {
+        "name": name,
+        "image": image,
+        "imagePullPolicy": pulls.for_image(image),
+        "command": [*program, "--config", "/config/config.json"],
+        # Puts the reason why the program refused to start into its pod's status.
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+    }
+
+
+def build_ports(**ports: int) -> list[Object]:
+    """Returns a container's TCP ports, given by name."""
+    return [{"name": name, "containerPort": port, "protocol": "TCP"} for name, port in ports.items()]
+
+
+def build_pod_spec(
+    container: Object, files: Sequence[Mount], grace_period_s: int, scratch: Mapping[str, Object | None]
+) -> Object:
+    """Returns the spec of an unprivileged pod with this container, and adds the container's mounts.
+
+    Each entry of `scratch` is a writable volume at /NAME: the settings of an `emptyDir`, or None for a volume
+    that the StatefulSet claims.
+    """
+    mounts = [
+        *({"name": name, "mountPath": path, "readOnly": True} for name, path, _ in files),
+        *({"name": name, "mountPath": f"/{name}"} for name in scratch),
+    ]
+    return {
+        "terminationGracePeriodSeconds": grace_period_s,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "securityContext": POD_SECURITY,
+        "containers": [{"securityContext": CONTAINER_SECURITY, **container, "volumeMounts": mounts}],
+        "volumes": [
+            *({"name": name, **source} for name, _, source in files),
+            *({"name": name, "emptyDir": source} for name, source in scratch.items() if source is not None),
+        ],
+    }

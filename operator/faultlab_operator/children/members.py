@@ -6,12 +6,16 @@ from typing import Any, Final
 from faultlab.contract.ports import ADMIN_PORT, CLIENT_PORT, PEER_PORT
 from faultlab_operator.children.common import (
     CONFIG_HASH,
-    CONTAINER_SECURITY,
-    POD_SECURITY,
+    POD_NAME_VARIABLE,
+    Mount,
     Object,
     build_child_metadata,
     build_container_resources,
     build_http_probe,
+    build_lab_container,
+    build_pod_spec,
+    build_ports,
+    mount_config,
 )
 from faultlab_operator.core.images import PullPolicies
 from faultlab_operator.resources.base import Metadata
@@ -30,10 +34,10 @@ This is longer than the longest fault (1 h), because a kubelet cannot tell a pau
 _PORTS: Final = {"client": CLIENT_PORT, "peer": PEER_PORT, "admin": ADMIN_PORT}
 
 
-def list_member_mounts(name: str) -> list[tuple[str, str, Object]]:
-    """Returns a member's read-only mounts as (volume, path, source). `name` is the system's."""
+def list_member_mounts(name: str) -> list[Mount]:
+    """Returns a member's read-only mounts. `name` is the system's."""
     return [
-        ("config", "/config", {"configMap": {"name": f"{name}-config"}}),
+        mount_config(f"{name}-config"),
         ("peers", _PEERS_FOLDER, {"secret": {"secretName": _get_peer_secret_name(name)}}),
     ]
 
@@ -42,57 +46,27 @@ def build_member_pod(
     program: str,
     image: str,
     pulls: PullPolicies,
-    files: Sequence[tuple[str, str, Object]],
+    files: Sequence[Mount],
     selector: dict[str, str],
     container_resources: Resources,
     grace_period_s: int,
 ) -> Object:
     """Returns the spec of a pod that runs `faultlab-node PROGRAM`.
 
-    `files` are its read-only mounts as (volume, path, source). `selector` selects the pods that should not
-    share a node.
+    `selector` selects the pods that should not share a node.
     """
-    return {
-        "terminationGracePeriodSeconds": grace_period_s,
-        "automountServiceAccountToken": False,
-        "enableServiceLinks": False,
-        "securityContext": POD_SECURITY,
-        "affinity": _build_anti_affinity(selector),
-        "containers": [
-            {
-                "name": "member",
-                "image": image,
-                "imagePullPolicy": pulls.for_image(image),
-                "command": ["faultlab-node", program, "--config", "/config/config.json"],
-                "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
-                "ports": [
-                    {"name": name, "containerPort": port, "protocol": "TCP"} for name, port in _PORTS.items()
-                ],
-                "resources": build_container_resources(container_resources),
-                "securityContext": CONTAINER_SECURITY,
-                "livenessProbe": build_http_probe(
-                    "/healthz",
-                    "admin",
-                    period_s=5,
-                    failures=_MAX_UNRESPONSIVE_S // 5,
-                    timeout_s=3,
-                    delay_s=10,
-                ),
-                "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
-                # Puts the reason why a member refused to start into its pod's status.
-                "terminationMessagePolicy": "FallbackToLogsOnError",
-                "volumeMounts": [
-                    *({"name": volume, "mountPath": path, "readOnly": True} for volume, path, _ in files),
-                    {"name": "data", "mountPath": "/data"},
-                    {"name": "tmp", "mountPath": "/tmp"},
-                ],
-            }
-        ],
-        "volumes": [
-            *({"name": volume, **source} for volume, _, source in files),
-            {"name": "tmp", "emptyDir": {}},
-        ],
+    container = {
+        **build_lab_container("member", image, pulls, "faultlab-node", program),
+        "env": [POD_NAME_VARIABLE],
+        "ports": build_ports(**_PORTS),
+        "resources": build_container_resources(container_resources),
+        "livenessProbe": build_http_probe(
+            "/healthz", "admin", period_s=5, failures=_MAX_UNRESPONSIVE_S // 5, timeout_s=3, delay_s=10
+        ),
+        "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
     }
+    pod = build_pod_spec(container, files, grace_period_s, {"data": None, "tmp": {}})
+    return pod | {"affinity": _build_anti_affinity(selector)}
 
 
 def build_stateful_set(

@@ -4,7 +4,12 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from faultlab.contract.ports import CLIENT_PORT
-from faultlab_operator.children.common import CONTAINER_SECURITY, Object, build_container_resources
+from faultlab_operator.children.common import (
+    CONTAINER_SECURITY,
+    Object,
+    build_container_resources,
+    build_ports,
+)
 from faultlab_operator.resources.containers import Resources
 
 _VOLUMES: Final = ("data", "tmp")
@@ -60,7 +65,7 @@ def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
         "imagePullPolicy": "IfNotPresent",
         "command": list(server.command),
         "env": [*member["env"], *({"name": name, "value": value} for name, value in server.env.items())],
-        "ports": [{"name": port, "containerPort": server.port, "protocol": "TCP"}],
+        "ports": build_ports(**{port: server.port}),
         "securityContext": CONTAINER_SECURITY | user,
         "readinessProbe": {"tcpSocket": {"port": port}, "periodSeconds": 1, "failureThreshold": 2},
         "volumeMounts": [mount for mount in member["volumeMounts"] if mount["name"] in volumes],

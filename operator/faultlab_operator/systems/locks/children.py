@@ -11,13 +11,18 @@ from faultlab.contract.ports import ADMIN_PORT, CLIENT_PORT, LOCUST_PORT, PEER_P
 from faultlab_kube.labels import REPLACEABLE_TAG
 from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
+    POD_NAME_VARIABLE,
     POD_SECURITY,
     Object,
     build_child_labels,
     build_child_metadata,
     build_config_map,
     build_http_probe,
+    build_lab_container,
+    build_pod_spec,
+    build_ports,
     build_selector_labels,
+    mount_config,
 )
 from faultlab_operator.children.load_token import build_token_variables
 from faultlab_operator.children.members import (
@@ -143,7 +148,7 @@ def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) ->
     pod = get_guard_name(metadata.name)
     member = GroupMember(pod, get_host(comparison, pod), role=GUARD)
     selector = build_selector_labels(APP, GUARD, metadata.name)
-    files = [("config", "/config", {"configMap": {"name": f"{name}-config"}})]
+    files = [mount_config(f"{name}-config")]
     spec = build_member_pod(GUARD, image, pulls, files, selector, Resources(), 2)
     spec["volumes"].append({"name": "data", "emptyDir": {}})
     config = GroupConfig(metadata.name, (member,))
@@ -163,33 +168,14 @@ def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies
             backends[pod_name] = backend.name
     config_name = f"{get_dashboard_name(metadata.name)}-config"
     container = {
-        "name": DASHBOARD,
-        "image": image,
-        "imagePullPolicy": pulls.for_image(image),
-        "command": ["faultlab-node", "lock-dashboard", "--config", "/config/config.json"],
+        **build_lab_container(DASHBOARD, image, pulls, "faultlab-node", "lock-dashboard"),
         "env": build_token_variables(token),
-        "ports": [
-            {"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"},
-            # The pod gets its DNS name only if it has one of the Service's named ports.
-            {"name": "peer", "containerPort": PEER_PORT, "protocol": "TCP"},
-        ],
+        # The pod gets its DNS name only if it has one of the Service's named ports.
+        "ports": build_ports(web=LOCUST_PORT, peer=PEER_PORT),
         "resources": {"requests": {"cpu": "50m", "memory": "96Mi"}, "limits": {"memory": "512Mi"}},
-        "securityContext": CONTAINER_SECURITY,
         "readinessProbe": build_http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
-        "terminationMessagePolicy": "FallbackToLogsOnError",
-        "volumeMounts": [
-            {"name": "config", "mountPath": "/config", "readOnly": True},
-            {"name": "tmp", "mountPath": "/tmp"},
-        ],
     }
-    pod = {
-        "terminationGracePeriodSeconds": 2,
-        "automountServiceAccountToken": False,
-        "enableServiceLinks": False,
-        "securityContext": POD_SECURITY,
-        "containers": [container],
-        "volumes": [{"name": "config", "configMap": {"name": config_name}}, {"name": "tmp", "emptyDir": {}}],
-    }
+    pod = build_pod_spec(container, [mount_config(config_name)], 2, {"tmp": {}})
     config = DashboardConfig(metadata.name, metadata.namespace, backends)
     return [
         build_config_map(config_name, comparison.kind_name, metadata, labels, config),
@@ -221,33 +207,20 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
         "image": IMAGES[backend.type],
         "imagePullPolicy": "IfNotPresent",
         "command": command,
-        "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
-        "ports": [{"name": "client", "containerPort": port, "protocol": "TCP"}],
+        "env": [POD_NAME_VARIABLE],
+        "ports": build_ports(client=port),
         "resources": {"requests": {"cpu": "50m", "memory": "32Mi"}, "limits": {"memory": "512Mi"}},
         "securityContext": {**CONTAINER_SECURITY, "runAsUser": SERVER_USER},
         "readinessProbe": probe,
-        "volumeMounts": [{"name": "data", "mountPath": "/data"}, {"name": "tmp", "mountPath": "/tmp"}],
     }
-    volumes: list[Object] = [{"name": "tmp", "emptyDir": {}}]
     claim = None
     # etcd refuses a known member that comes back empty, and a Redis with persistence has promised its keys.
     if backend.type == "etcd" or backend.persistence != "none":
         claim = build_data_claim(build_labels(comparison, backend.name), _VOLUME_SIZE, None)
-    else:
-        volumes.insert(0, {"name": "data", "emptyDir": {}})
-    spec = {
-        "terminationGracePeriodSeconds": 2,
-        "automountServiceAccountToken": False,
-        "enableServiceLinks": False,
-        "securityContext": {
-            **POD_SECURITY,
-            "runAsUser": SERVER_USER,
-            "runAsGroup": SERVER_USER,
-            "fsGroup": SERVER_USER,
-        },
-        "containers": [container],
-        "volumes": volumes,
-    }
+    spec = build_pod_spec(container, (), 2, {"data": None if claim else {}, "tmp": {}})
+    spec["securityContext"] = POD_SECURITY | dict.fromkeys(
+        ("runAsUser", "runAsGroup", "fsGroup"), SERVER_USER
+    )
     servers = _build_component(comparison, backend.name, backend.count, spec, claim)
     # Not on the pods, whose template must not change: that would restart the servers.
     tag = IMAGES[backend.type].rpartition(":")[2]
@@ -299,34 +272,14 @@ def _build_component(
 
 def _build_locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:
     """Returns the spec of a pod that runs lock clients, from the ConfigMap named `config`."""
-    return {
-        "terminationGracePeriodSeconds": 5,
-        "automountServiceAccountToken": False,
-        "enableServiceLinks": False,
-        "securityContext": POD_SECURITY,
-        "containers": [
-            {
-                "name": CLIENTS,
-                "image": image,
-                "imagePullPolicy": pulls.for_image(image),
-                "command": ["faultlab-node", "lockers", "--config", "/config/config.json"],
-                "args": ["--dashboard", dashboard],
-                "ports": [
-                    {"name": "admin", "containerPort": ADMIN_PORT, "protocol": "TCP"},
-                    {"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"},
-                ],
-                "resources": {
-                    "requests": {"cpu": "50m", "memory": "64Mi"},
-                    "limits": {"memory": f"{256 + 2 * clients}Mi"},
-                },
-                "securityContext": CONTAINER_SECURITY,
-                "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
-                "terminationMessagePolicy": "FallbackToLogsOnError",
-                "volumeMounts": [
-                    {"name": "config", "mountPath": "/config", "readOnly": True},
-                    {"name": "tmp", "mountPath": "/tmp"},
-                ],
-            }
-        ],
-        "volumes": [{"name": "config", "configMap": {"name": config}}, {"name": "tmp", "emptyDir": {}}],
+    container = {
+        **build_lab_container(CLIENTS, image, pulls, "faultlab-node", "lockers"),
+        "args": ["--dashboard", dashboard],
+        "ports": build_ports(admin=ADMIN_PORT, web=LOCUST_PORT),
+        "resources": {
+            "requests": {"cpu": "50m", "memory": "64Mi"},
+            "limits": {"memory": f"{256 + 2 * clients}Mi"},
+        },
+        "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
     }
+    return build_pod_spec(container, [mount_config(config)], 5, {"tmp": {}})
