@@ -531,7 +531,6 @@ def _freeze_after_start(field: str, *, optional: bool = False) -> Rule:
         f"!({_HAS_BEGUN}) || {same}",
         f"spec.{field} is fixed once the load has begun: write it as it was, or delete the LoadTest and "
         "apply it again; users and arrival can be changed while it runs",
-        transition=True,
     )
 
 
@@ -559,7 +558,6 @@ class LoadTest(RecordingResource):
         Rule(
             f"!({_IS_OVER}) || self.spec == oldSelf.spec",
             "this load is over, and does not start again: delete the LoadTest and apply it again",
-            transition=True,
         ),
         _freeze_after_start("system"),
         _freeze_after_start("locustfile", optional=True),

@@ -68,7 +68,7 @@ class GroupSpec(Model):
             f"only {join_names(cls.editable)} can be changed, because stored data depends on the rest: "
             "delete this resource and apply it again"
         )
-        cls.rules = (Rule(unchanged, message, transition=True), *cls.rules)
+        cls.rules = (Rule(unchanged, message), *cls.rules)
 
 
 class Member(Model):

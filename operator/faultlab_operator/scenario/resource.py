@@ -397,7 +397,6 @@ class ScenarioSpec(Model):
             "self == oldSelf",
             "a scenario runs once and its spec cannot be changed: delete it and apply it again, or use "
             "`faultlab run`, which replaces a finished one",
-            transition=True,
         ),
         Rule(
             f"has(self.load) || self.systems.exists(s, s.kind in {list_history_writing_kinds()}) || "

@@ -188,14 +188,12 @@ class LockComparisonSpec(Model):
             f"{_require_unchanged(*_BACKEND_SETTINGS)} && "
             "(has(self.record) && !self.record) == (has(oldSelf.record) && !oldSelf.record)",
             "backends and record cannot be changed: delete this resource and apply it again",
-            transition=True,
         ),
         Rule(
             f"(has(self.record) && !self.record) || ({_require_unchanged(*_CLIENT_SETTINGS)} && "
             "has(self.steps) == has(oldSelf.steps) && (!has(self.steps) || self.steps == oldSelf.steps))",
             "a comparison that records a history is made once: delete this resource and apply it again, "
             "with record: false if you want to edit it later",
-            transition=True,
         ),
         Rule(
             "self.backends.all(b, self.backends.filter(o, o.type == b.type && "

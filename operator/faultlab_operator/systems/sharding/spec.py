@@ -74,7 +74,6 @@ class Partitioning(Model):
             "oldSelf.splitPoints",
             "partitioning cannot be changed, hashFunction included: it determines where keys are stored. "
             "Delete this ShardedStore and create it again, or make another one and copy the keys",
-            transition=True,
         ),
         Rule(
             f"{_PAIRS}.all(i, i + 1 >= size(self.splitPoints) || self.splitPoints[i] < "
@@ -281,11 +280,9 @@ class ShardedStoreSpec(Model):
             "self.shards == oldSelf.shards && self.replicas == oldSelf.replicas",
             "shards and replicas are initial values and cannot be changed: delete this ShardedStore and "
             "create it again (the mitigator splits hot shards by itself)",
-            transition=True,
         ),
         Rule(
             "self.storage == oldSelf.storage",
             "storage cannot be changed: delete this ShardedStore and create it again with the new storage",
-            transition=True,
         ),
     )

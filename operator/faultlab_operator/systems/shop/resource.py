@@ -171,7 +171,6 @@ class OrderProcessingSpec(GroupSpec):
             "oldSelf.readModel.projectors && self.readModel.waitForPosition == "
             "oldSelf.readModel.waitForPosition : !has(oldSelf.readModel)",
             "only the projection of readModel can be changed: delete this resource and apply it again",
-            transition=True,
         ),
         *(
             Rule(
