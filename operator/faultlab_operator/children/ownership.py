@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
+from faultlab_operator.common.controllers import get_controller
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import Key
 
@@ -17,10 +18,7 @@ _MAX_GENERATIONS: Final = 3
 
 def get_controller_uid(obj: Mapping[str, Any]) -> str | None:
     """Returns the uid of the owner that controls the object, or None if it has no controller."""
-    for owner in obj["metadata"].get("ownerReferences") or ():
-        if owner.get("controller"):
-            return str(owner["uid"])
-    return None
+    return get_controller(obj).get("uid")
 
 
 def is_descendant(cache: Cache, obj: Object, uid: str) -> bool:
@@ -29,9 +27,8 @@ def is_descendant(cache: Cache, obj: Object, uid: str) -> bool:
     Names and labels prove nothing, because the pods of a deleted resource keep theirs while they terminate.
     """
     for _ in range(_MAX_GENERATIONS):
-        owners = obj["metadata"].get("ownerReferences") or ()
-        owner = next((owner for owner in owners if owner.get("controller")), None)
-        if owner is None:
+        owner = get_controller(obj)
+        if not owner:
             return False
         if owner["uid"] == uid:
             return True

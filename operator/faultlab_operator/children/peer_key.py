@@ -5,21 +5,17 @@ overwritten, because members may be running with its key. Loads and agents never
 """
 
 import hmac
-import logging
 from datetime import datetime
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from faultlab_operator.children.members import build_peer_secret_metadata
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.core.keys import Key
-from faultlab_operator.errors import Conflict, NotFound, SecretUnusable
+from faultlab_operator.errors import SecretUnusable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.shared_key import build_key_secret, describe_secret_problem, extract_key_bytes
+from faultlab_operator.kube.shared_key import describe_secret_problem, establish_secret, extract_key_bytes
 from faultlab_operator.resources.base import Metadata
-
-log = logging.getLogger(__name__)
-
 
 REREAD_S: Final = 10.0
 """The Secret is not watched, so it is checked for changes at this interval."""
@@ -59,10 +55,7 @@ class PeerKeys:
         metadata = build_peer_secret_metadata(key.kind, owner, labels)
         namespace = metadata["namespace"]
         name = metadata["name"]
-        try:
-            secret = await self._kube.get("Secret", namespace, name)
-        except NotFound:
-            secret = await self._create_secret(metadata)
+        secret = await establish_secret(self._kube, metadata)
         owners = {reference.get("uid") for reference in secret["metadata"].get("ownerReferences") or ()}
         if owners and owner.uid not in owners:
             raise SecretUnusable(
@@ -95,15 +88,3 @@ class PeerKeys:
     def forget(self, key: Key) -> None:
         """Forgets the key of a system that has been deleted."""
         self._known.pop(key, None)
-
-    async def _create_secret(self, metadata: dict[str, Any]) -> dict[str, Any]:
-        """Creates and returns a Secret with a new random key.
-
-        If another process was faster, returns that process's Secret.
-        """
-        try:
-            secret = await self._kube.create(build_key_secret(metadata))
-        except Conflict:
-            return await self._kube.get("Secret", metadata["namespace"], metadata["name"])
-        log.info("made the members' key: Secret %s/%s", metadata["namespace"], metadata["name"])
-        return secret

@@ -5,7 +5,7 @@ No controller of Kubernetes can do that: each of them adds a suffix to its pods'
 
 from typing import Final
 
-from faultlab_kube.objects import has_ended
+from faultlab_kube.objects import get_annotations, has_ended
 from faultlab_operator.children.common import CONFIG_HASH, IMAGE_ID, Object
 from faultlab_operator.children.load_token import build_token_variables, derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
@@ -36,8 +36,7 @@ async def delete_if_obsolete(services: Services, pod: cache.Object, config_hash:
         age = services.clock.now() - parse_time(metadata["creationTimestamp"])
         is_obsolete = age.total_seconds() >= MIN_POD_LIFETIME_S
     else:
-        annotations = metadata.get("annotations") or {}
-        is_obsolete = not build_revision(services, config_hash).items() <= annotations.items()
+        is_obsolete = not build_revision(services, config_hash).items() <= get_annotations(pod).items()
         env = pod["spec"]["containers"][0].get("env") or ()
         is_obsolete |= any(variable not in env for variable in _build_token_variables(services, pod))
     if is_obsolete:

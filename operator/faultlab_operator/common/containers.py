@@ -4,12 +4,10 @@ Containers are always looked up by name: a kubelet sorts their statuses, and lea
 """
 
 import re
-from collections.abc import Iterable, Mapping
-from typing import Any, Final, NamedTuple
+from collections.abc import Iterable
+from typing import Final, NamedTuple
 
-from faultlab_kube.objects import get_status
-
-Object = Mapping[str, Any]
+from faultlab_kube.objects import Object, get_annotations, get_labels, get_status
 
 DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
 MESH_SIDECARS: Final = frozenset({"istio-proxy", "linkerd-proxy", "kuma-sidecar", "consul-dataplane"})
@@ -60,7 +58,7 @@ def get_container_status(pod: Object, name: str) -> Object:
 def get_default_container(pod: Object) -> str:
     """Returns the name of the container that kubectl would choose: the annotated one, or else the first."""
     names = list_container_names(pod)
-    annotated = _get_metadata_field(pod, "annotations").get(DEFAULT_CONTAINER, "")
+    annotated = get_annotations(pod).get(DEFAULT_CONTAINER, "")
     return annotated if annotated in names else next(iter(names), "")
 
 
@@ -111,7 +109,7 @@ def find_serving_ports(
     for service in services:
         spec = service.get("spec") or {}
         selector = spec.get("selector")
-        if not selector or not selector.items() <= _get_metadata_field(pod, "labels").items():
+        if not selector or not selector.items() <= get_labels(pod).items():
             continue
         is_client_service = client is not None and client.service == service["metadata"]["name"]
         if client is not None and is_client_service and spec.get("clusterIP") == "None":
@@ -171,7 +169,7 @@ def resolve_port(containers: Iterable[Object], port: int | str) -> int | None:
 
 def _is_for_monitoring(pod: Object, service: Object, service_port: Object, port: int) -> bool:
     """Guesses whether a port is for monitoring, from the names of the port, Service, container and image."""
-    component = _get_metadata_field(service, "labels").get("app.kubernetes.io/component", "")
+    component = get_labels(service).get("app.kubernetes.io/component", "")
     names = [service_port.get("name") or "", service["metadata"]["name"].rpartition("-")[2], component]
     for owner in _find_port_owners(pod, port):
         container = get_container_spec(pod, owner)
@@ -182,8 +180,3 @@ def _is_for_monitoring(pod: Object, service: Object, service_port: Object, port:
             *(declaration.get("name") or "" for declaration in _find_port_declarations(container, port)),
         ]
     return any(_MONITORING.search(name) for name in names)
-
-
-def _get_metadata_field(obj: Object, field: str) -> Mapping[str, str]:
-    """Returns a mapping in the object's metadata, such as its labels; empty if it is missing."""
-    return (obj.get("metadata") or {}).get(field) or {}

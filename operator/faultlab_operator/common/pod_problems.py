@@ -10,10 +10,10 @@ from typing import Any, Final, Literal, NamedTuple
 
 from faultlab.masking.manifests import ManifestSecrets
 from faultlab.masking.printed import mask_printed
-from faultlab_kube.objects import get_phase, get_status
+from faultlab_kube.objects import get_status, has_ended
 from faultlab_operator.common.containers import get_container_status, list_container_statuses, list_containers
 from faultlab_operator.common.controllers import Pod, find_superseded_pods
-from faultlab_operator.common.readiness import get_condition, is_pod_ready
+from faultlab_operator.common.readiness import get_condition, get_last_termination, is_pod_ready
 from faultlab_operator.common.times import parse_time
 
 MAX_DETAIL_LENGTH: Final = 600
@@ -178,8 +178,7 @@ def find_crashes(pods: Sequence[Pod]) -> tuple[Crash, ...]:
     found = []
     for pod in _filter_remaining(pods):
         for container in list_container_statuses(pod):
-            ended = (container.get("state") or {}).get("terminated")
-            ended = ended or (container.get("lastState") or {}).get("terminated")
+            ended = get_last_termination(container)
             if container.get("ready") or not ended or ended.get("exitCode") is None:
                 continue
             if ended["exitCode"] not in _KILLED_EXIT_CODES or ended.get("reason") == "OOMKilled":
@@ -194,7 +193,7 @@ def describe_instability(pod: Pod, healed: datetime, now: datetime) -> str:
     """
     for spec in list_containers(pod):
         status = get_container_status(pod, spec["name"])
-        ended = _get_last_termination(status)
+        ended = get_last_termination(status)
         if not ended:
             continue
         exited = f"its container {spec['name']} exited with code {ended.get('exitCode')}"
@@ -204,11 +203,6 @@ def describe_instability(pod: Pod, healed: datetime, now: datetime) -> str:
         if now - parse_time(started) < _compute_min_uptime(ended, healed):
             return f"{exited} and has only just been restarted"
     return ""
-
-
-def _get_last_termination(status: Mapping[str, Any]) -> Mapping[str, Any] | None:
-    """Returns how a container last ended, whether or not it has been restarted since."""
-    return (status.get("state") or {}).get("terminated") or (status.get("lastState") or {}).get("terminated")
 
 
 def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta:
@@ -224,7 +218,7 @@ def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta
 def was_restarted(pod: Pod, since: datetime) -> bool:
     """Returns whether the pod was replaced after `since`, or a container was killed and none has crashed."""
     statuses = [get_container_status(pod, spec["name"]) for spec in list_containers(pod)]
-    exit_codes = [ended.get("exitCode") for status in statuses if (ended := _get_last_termination(status))]
+    exit_codes = [ended.get("exitCode") for status in statuses if (ended := get_last_termination(status))]
     if exit_codes:
         return all(code in (0, *_KILLED_EXIT_CODES) for code in exit_codes)
     started = get_status(pod).get("startTime")
@@ -358,11 +352,7 @@ def _filter_remaining(pods: Sequence[Pod]) -> list[Pod]:
     """Returns the pods that are not finished, terminating, or being replaced by a rollout, which may fix
     them.
     """
-    live = [
-        pod
-        for pod in pods
-        if not pod["metadata"].get("deletionTimestamp") and get_phase(pod) not in ("Succeeded", "Failed")
-    ]
+    live = [pod for pod in pods if not pod["metadata"].get("deletionTimestamp") and not has_ended(pod)]
     old = find_superseded_pods(live)
     return [pod for pod in live if pod["metadata"]["name"] not in old]
 

@@ -21,12 +21,15 @@ def is_pod_ready(pod: Mapping[str, Any] | None) -> bool:
     return pod is not None and get_condition(pod, "Ready").get("status") == "True"
 
 
+def get_last_termination(status: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    """Returns how the container with this status last ended, whether or not it has been restarted since."""
+    return (status.get("state") or {}).get("terminated") or (status.get("lastState") or {}).get("terminated")
+
+
 def find_data_loss_exit(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Returns the container's last termination if it was for lack of data, and otherwise None."""
     for container in get_status(pod).get("containerStatuses") or ():
-        now = container.get("state") or {}
-        before = container.get("lastState") or {}
-        ended: Mapping[str, Any] | None = now.get("terminated") or before.get("terminated")
+        ended = get_last_termination(container)
         if ended is not None and ended.get("exitCode") == EXIT_DATA:
             return ended
     return None

@@ -11,12 +11,12 @@ import asyncio
 import re
 from typing import Final
 
-import msgspec
 from aiohttp import web
 
 from faultlab.contract.run import RunList, RunSummary
 from faultlab_operator.http.guard import DENY_ALL_POLICY
 from faultlab_operator.http.live import LiveViews
+from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.store import RunStore, StoredRun
 from faultlab_operator.scenario.retention import get_current_summary
@@ -71,14 +71,14 @@ class ArtifactHandlers:
         if not all(is_name(value) for value in (namespace, name) if value):
             raise web.HTTPBadRequest(text="namespace and name are Kubernetes names: a-z, 0-9, '-' and '.'\n")
         stored_runs = await asyncio.to_thread(self._store.list_runs, namespace or None, name or None)
-        return _make_json_response(RunList(tuple(self._get_current_summary(run) for run in stored_runs)))
+        return make_json_response(RunList(tuple(self._get_current_summary(run) for run in stored_runs)))
 
     async def get_run(self, request: web.Request) -> web.Response:
         """Serves the summary of the run with the path's uid, or 404."""
         stored = self._find(request)
         if stored is None:
             raise _make_not_found(request)
-        return _make_json_response(self._get_current_summary(stored))
+        return make_json_response(self._get_current_summary(stored))
 
     async def get_live_view(self, request: web.Request) -> web.Response:
         """Serves a scenario's live view with the events that follow the query's `after` id, or 404."""
@@ -90,7 +90,7 @@ class ArtifactHandlers:
         view = self._live.build_view(namespace, name, int(after))
         if view is None:
             raise web.HTTPNotFound(text=f"there is no scenario {name} in namespace {namespace}\n")
-        return _make_json_response(view)
+        return make_json_response(view)
 
     async def list_artifacts(self, request: web.Request) -> web.Response:
         """Serves the names of a run's files."""
@@ -153,7 +153,3 @@ def _make_not_found(request: web.Request) -> web.HTTPNotFound:
     return web.HTTPNotFound(
         text=f"there is {description} here (any more): /v1/runs lists those that are kept\n"
     )
-
-
-def _make_json_response(document: msgspec.Struct) -> web.Response:
-    return web.Response(body=msgspec.json.encode(document), content_type="application/json")

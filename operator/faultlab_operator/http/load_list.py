@@ -16,10 +16,12 @@ from aiohttp import web
 
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import LoadPhase
+from faultlab_kube.objects import get_labels, get_status
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.http.access import OPEN_KINDS, get_refusal
 from faultlab_operator.http.artifacts import REPORT_POLICY
+from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.http.shell import render_html_page
 from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.loads.pod import COMPONENT
@@ -82,9 +84,7 @@ class LoadList:
 
     async def list_loads(self, request: web.Request) -> web.Response:
         """Serves the running loads as JSON."""
-        return web.Response(
-            body=msgspec.json.encode(self._list_pages(request)), content_type="application/json"
-        )
+        return make_json_response(self._list_pages(request))
 
     async def get_report(self, request: web.Request) -> web.StreamResponse:
         """Serves the Locust report of a run. Raises HTTPNotFound if there is none."""
@@ -102,7 +102,7 @@ class LoadList:
                 continue
             metadata = owner["metadata"]
             namespace = pod["metadata"]["namespace"]
-            scenario = (metadata.get("labels") or {}).get(SCENARIO)
+            scenario = get_labels(owner).get(SCENARIO)
             system = owner["spec"].get("system") or {"kind": owner["kind"], "name": metadata["name"]}
             status = self._services.loads.get_status(namespace, hub_name)
             page = LoadPage(
@@ -138,6 +138,6 @@ def is_open_load(owner: Object) -> bool:
 
 def get_address(pod: Mapping[str, Any]) -> str | None:
     """Returns the IP address of a running pod, or None."""
-    status = pod.get("status") or {}
+    status = get_status(pod)
     address = status.get("podIP")
     return str(address) if address and status.get("phase") == "Running" and not is_terminating(pod) else None

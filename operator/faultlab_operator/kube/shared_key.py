@@ -1,7 +1,6 @@
 """Secrets that hold one random key, which the operator creates once and never overwrites."""
 
 import base64
-import binascii
 import contextlib
 import logging
 import secrets
@@ -26,13 +25,26 @@ async def establish_key(kube: "KubeClient", namespace: str, name: str, size: int
 
     Raises SecretUnusable or KubeError.
     """
-    with contextlib.suppress(NotFound):
-        return require_key_text(await kube.get("Secret", namespace, name))
     labels = {"app.kubernetes.io/part-of": "faultlab", "app.kubernetes.io/managed-by": "faultlab"}
+    metadata = {"name": name, "namespace": namespace, "labels": labels}
+    return require_key_text(await establish_secret(kube, metadata, size))
+
+
+async def establish_secret(
+    kube: "KubeClient", metadata: dict[str, Any], size: int = RANDOM_BYTES
+) -> dict[str, Any]:
+    """Returns the Secret that `metadata` names. A missing one is created, with a key of `size` random bytes.
+
+    Raises KubeError.
+    """
+    namespace = metadata["namespace"]
+    name = metadata["name"]
+    with contextlib.suppress(NotFound):
+        return await kube.get("Secret", namespace, name)
     with contextlib.suppress(Conflict):  # Another process was faster.
-        await kube.create(build_key_secret({"name": name, "namespace": namespace, "labels": labels}, size))
+        await kube.create(build_key_secret(metadata, size))
         log.info("created Secret %s/%s", namespace, name)
-    return require_key_text(await kube.get("Secret", namespace, name))
+    return await kube.get("Secret", namespace, name)
 
 
 def require_key_text(secret: Mapping[str, Any]) -> str:
@@ -49,23 +61,17 @@ def require_key_text(secret: Mapping[str, Any]) -> str:
     )
 
 
-def build_key_secret(metadata: Mapping[str, Any], size: int = RANDOM_BYTES) -> dict[str, Any]:
+def build_key_secret(metadata: dict[str, Any], size: int = RANDOM_BYTES) -> dict[str, Any]:
     """Returns the manifest of a Secret with a new random key of printable characters."""
-    key = base64.b64encode(secrets.token_hex(size).encode()).decode()
-    return {
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "metadata": dict(metadata),
-        "type": "Opaque",
-        "data": {FIELD: key},
-    }
+    data = {FIELD: base64.b64encode(secrets.token_hex(size).encode()).decode()}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "Opaque", "data": data}
 
 
 def extract_key_bytes(secret: Mapping[str, Any]) -> bytes | None:
     """Returns the Secret's key exactly as a mounted file shows it, or None if it is missing or too short."""
     try:
         key = base64.b64decode((secret.get("data") or {}).get(FIELD) or "", validate=True)
-    except (binascii.Error, ValueError):
+    except ValueError:
         return None
     return key if len(key) >= MIN_KEY_BYTES else None
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from faultlab_operator.children.ownership import get_controller_uid
+from faultlab_operator.children.ownership import is_descendant
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import get_object_key
@@ -33,12 +33,8 @@ def find_dashboard(cache: Cache, system: Key) -> Dashboard | None:
     if manifest is None or (get_dashboard_name := SYSTEMS[system.kind].clients.dashboard) is None:
         return None
     name = get_dashboard_name(system.name)
-    owner = cache.get("StatefulSet", system.namespace, name)
     pod = cache.get("Pod", system.namespace, f"{name}-0")
-    if owner is None or pod is None:
-        return None
-    owners = get_controller_uid(pod), get_controller_uid(owner)
-    if None in owners or owners != (owner["metadata"].get("uid"), manifest["metadata"].get("uid")):
+    if pod is None or not is_descendant(cache, pod, manifest["metadata"].get("uid", "")):
         return None
     return Dashboard(system, pod)
 

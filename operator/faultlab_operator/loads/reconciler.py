@@ -10,7 +10,7 @@ from pydantic import ValidationError
 from faultlab.contract.load import FOLLOW_MEMBERS, LoadOffer, LoadProgress, LoadStatus
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
-from faultlab_kube.objects import get_annotations, has_ended
+from faultlab_kube.objects import get_annotations, get_status, has_ended
 from faultlab_operator.children.apply import ChildrenApplier
 from faultlab_operator.children.common import CONFIG_HASH, Object, compute_digest
 from faultlab_operator.children.load_token import derive_token
@@ -53,7 +53,7 @@ from faultlab_operator.loads.status import (
     find_start_time,
     has_exited_by_itself,
 )
-from faultlab_operator.resources.base import Condition, Resource
+from faultlab_operator.resources.base import Condition, Resource, find_condition
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import System
@@ -140,9 +140,7 @@ class LoadTestReconciler:
             return REQUEUE_S
         kind = SYSTEMS[system.kind]
         resource = kind.resource.parse(manifest)
-        ready = next(
-            (condition for condition in resource.status.conditions if condition.type == "Ready"), None
-        )
+        ready = find_condition(resource.status.conditions, "Ready")
         if ready is None or ready.status != "True":
             detail = f": {ready.message}" if ready is not None and ready.message else ""
             message = f"{system.kind} {system.name} is not Ready yet{detail}"
@@ -243,7 +241,7 @@ class LoadTestReconciler:
         Returns the requeue delay, or None once the load has finished or failed.
         """
         services = self._services
-        address = (pod.get("status") or {}).get("podIP")
+        address = get_status(pod).get("podIP")
         if address and not has_ended(pod) and not is_terminating(pod):
             token = derive_token(services.key(), load.metadata.uid)
             services.loads.follow(key.namespace, key.name, address, token=token)
@@ -447,15 +445,14 @@ class LoadTestReconciler:
         """Sets the LoadTest's Ready condition to false, with the reason InvalidSpec and this message."""
         metadata = obj["metadata"]
         old_conditions = [
-            Condition.model_validate(condition)
-            for condition in (obj.get("status") or {}).get("conditions", [])
+            Condition.model_validate(condition) for condition in get_status(obj).get("conditions", [])
         ]
         conditions = set_condition(
             old_conditions, "Ready", False, "InvalidSpec", message,
             generation=metadata.get("generation"), now=self._services.clock.now(),
         )  # fmt: skip
         status = {
-            **(obj.get("status") or {}),
+            **get_status(obj),
             "observedGeneration": metadata.get("generation"),
             "conditions": [condition.wire() for condition in conditions],
         }

@@ -24,6 +24,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import UiAction
 from faultlab_operator.faults.rounds import awaits_round
 from faultlab_operator.faults.state import HEAL_NOW, is_finished, parse_fault
+from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.http.web_ui import all_members
 from faultlab_operator.http.web_ui.keys import (
     KeyRequest,
@@ -75,7 +76,7 @@ class Actions:
             if descriptions
             else []
         )
-        return _make_json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
+        return make_json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
 
     async def perform_action(self, request: web.Request) -> web.Response:
         """Performs the action in the request's body (201), or only previews it (200)."""
@@ -86,7 +87,7 @@ class Actions:
         except msgspec.DecodeError as error:
             raise web.HTTPBadRequest(text=f"the request is not a valid action: {error}\n") from error
         done = await _write_or_raise_http(lambda: self._dispatch(action_request))
-        return _make_json_response(done, status=200 if action_request.preview else 201)
+        return make_json_response(done, status=200 if action_request.preview else 201)
 
     async def start_scenario(self, manifest: Manifest) -> str:
         """Creates a Scenario, in a default namespace if it names none.
@@ -368,7 +369,3 @@ def _list_fault_actions() -> list[tuple[str, UiAction]]:
 
 def _to_yaml(manifest: Mapping[str, Any]) -> str:
     return str(yaml.safe_dump(manifest, sort_keys=False))
-
-
-def _make_json_response(document: msgspec.Struct, status: int = 200) -> web.Response:
-    return web.Response(status=status, body=msgspec.json.encode(document), content_type="application/json")

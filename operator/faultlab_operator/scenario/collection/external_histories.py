@@ -3,11 +3,11 @@
 import asyncio
 import contextlib
 from pathlib import Path
-from typing import Final
 
 from faultlab.contract.load import LoadStatus
 from faultlab.history.events import HistoryError
 from faultlab.masking.runs import RunMasker
+from faultlab_kube.objects import get_status, has_ended
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid
 from faultlab_operator.errors import MemberUnreachable, StorageError
@@ -23,8 +23,6 @@ from faultlab_operator.scenario.collection.locust_files import save_locust_files
 from faultlab_operator.scenario.environment import ObservedLoad
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
-
-_ENDED: Final = ("Succeeded", "Failed")
 
 
 def get_writer_statuses(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
@@ -49,8 +47,8 @@ class HistoryWriters:
         hub = self._services.loads
         for pod in pods:
             manifest = self._services.cache.get("Pod", self._namespace, pod) or {}
-            status = manifest.get("status") or {}
-            if status.get("phase") in _ENDED:
+            status = get_status(manifest)
+            if has_ended(manifest):
                 self._ended.add(pod)
             elif status.get("podIP"):
                 token = derive_token(self._services.key(), get_controller_uid(manifest) or "")

@@ -7,18 +7,18 @@ import json
 from datetime import timedelta
 from typing import Final
 
-from faultlab.contract.facts.common import LoadAdjustment
+from faultlab.contract.facts.common import FaultEffect, LoadAdjustment
 from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.member import Weight
 from faultlab.contract.replacement import Replacement
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.text import format_count
+from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.story.topology import describe_links
 from faultlab_operator.runs.record import ROLLOUT_COMPLETED, ROLLOUT_STARTED
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.scenario.collection.fault_effect import derive_effect
 from faultlab_operator.scenario.environment import (
     Observation,
     ObservedFault,
@@ -47,6 +47,8 @@ POD_EVENTS: Final = frozenset(
 """The steps of a replacement. Their `detail` is the pod's name."""
 _LOAD_EVENTS: Final = {"running": "LoadStarted", "finishing": "LoadFinishing", "finished": "LoadFinished"}
 """The type of the event for each phase of the load that has one."""
+MAX_EDGES = 512
+"""Larger cuts are not split into sides, because events are derived again on every reconcile."""
 
 
 def record_step(
@@ -270,3 +272,24 @@ def _format_edges(type_: str, record: FaultRecord) -> str | None:
 def _should_list_edges(record: FaultRecord) -> bool:
     """Returns whether the fault cut any links, and few enough to list them."""
     return 0 < len(record.cut_edges) <= MAX_LISTED_EDGES
+
+
+def derive_effect(fault: FaultRecord) -> FaultEffect | None:
+    """Returns whom the fault killed, or the two sides of its partition, and otherwise an empty effect.
+
+    Returns None if the fault replaces pods: its end undoes nothing.
+    """
+    if fault.replacement is not None:
+        return None
+    if fault.action == "kill":
+        killed = tuple(sorted(fault.onsets or fault.pods or ()))
+        return FaultEffect(killed=killed, may_restart=not fault.kept_down)
+    if 0 < len(fault.cut_edges) <= MAX_EDGES:
+        members = sorted(
+            {edge.source for edge in fault.cut_edges} | {edge.target for edge in fault.cut_edges}
+        )
+        sides = Reachability(members, fault.cut_edges).find_groups()
+        if sides is not None and len(sides) == 2:
+            smaller, larger = sorted(sides, key=len)
+            return FaultEffect(cut_off=smaller, others=larger)
+    return FaultEffect()

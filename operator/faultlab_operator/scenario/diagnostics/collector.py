@@ -8,7 +8,7 @@ import asyncio
 import logging
 import time
 from collections import defaultdict
-from collections.abc import Callable, Collection, Coroutine, Mapping
+from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
@@ -24,13 +24,25 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError, Refused
 from faultlab_operator.loads.pod import get_load_pod_name
-from faultlab_operator.runs.diagnostics import ContainerLog, WithheldReason
+from faultlab_operator.runs.diagnostics import (
+    ContainerLog,
+    Containers,
+    Logs,
+    Termination,
+    WithheldLogs,
+    WithheldReason,
+    read_containers,
+    read_logs,
+    write_containers,
+    write_logs,
+)
+from faultlab_operator.runs.errors import RecordError
+from faultlab_operator.scenario.diagnostics.log_buffer import BLOCK_OVERHEAD_BYTES, MAX_RUN_BYTES
 from faultlab_operator.scenario.diagnostics.log_masking import build_mask, mask_lines
 from faultlab_operator.scenario.diagnostics.log_reader import LogReader, ReaderContext
 from faultlab_operator.scenario.diagnostics.pod_secrets import PodSecrets
 from faultlab_operator.scenario.diagnostics.responses import fetch_samples, save_responses
 from faultlab_operator.scenario.diagnostics.scope import DiagnosticsScope
-from faultlab_operator.scenario.diagnostics.storage import save_containers, save_logs
 from faultlab_operator.scenario.diagnostics.terminations import TerminationLog, find_ended_instances
 from faultlab_operator.scenario.diagnostics.tracked_pod import TrackedPod
 from faultlab_operator.scenario.environment import ObservedFault
@@ -327,3 +339,39 @@ def _build_log(reader: LogReader, mask: Callable[[str], str]) -> ContainerLog:
     is_cut = reader.raw.cut_after or not reader.is_complete
     workload = find_workload(pod.manifest).name
     return ContainerLog(pod.name, reader.container, reader.instance, lines, is_cut, workload, pod.uid)
+
+
+def save_containers(
+    directory: Path, terminations: Iterable[Termination], withheld: Mapping[WithheldReason, set[str]]
+) -> None:
+    """Writes `containers.json`, merged with its earlier content. Raises OSError.
+
+    `withheld` has the names of the pods whose logs are missing.
+    """
+    merged = {_identify(termination): termination for termination in terminations}
+    with suppress(RecordError):
+        merged |= {_identify(earlier): earlier for earlier in read_containers(directory).terminations}
+    in_order = sorted(merged.values(), key=lambda termination: termination.time_ns)
+    reasons = [WithheldLogs(reason, tuple(sorted(pods))) for reason, pods in withheld.items()]
+    write_containers(directory, Containers(tuple(in_order), tuple(reasons)))
+
+
+def save_logs(directory: Path, logs: Iterable[ContainerLog]) -> None:
+    """Writes the logs to `logs.json`, merged with those already there, unless there are none at all.
+
+    An earlier log is kept only if it could not be read again, like that of a removed pod. Raises OSError.
+    """
+    merged = {_identify(log): log for log in logs}
+    room = MAX_RUN_BYTES
+    with suppress(RecordError):
+        for earlier in read_logs(directory).containers:
+            if _identify(earlier) not in merged and room > 0:
+                merged[_identify(earlier)] = earlier
+                room -= sum(len(line.text) + BLOCK_OVERHEAD_BYTES for line in earlier.lines)
+    if merged:
+        write_logs(directory, Logs(tuple(sorted(merged.values(), key=lambda log: (log.pod, log.container)))))
+
+
+def _identify(record: ContainerLog | Termination) -> tuple[str, str, int]:
+    """Returns the key of the record's container instance: pod uid, container name and instance number."""
+    return record.pod_uid, record.container, record.instance

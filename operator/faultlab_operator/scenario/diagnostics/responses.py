@@ -27,8 +27,7 @@ async def fetch_samples(
 ) -> list[ResponseSample] | WithheldReason:
     """Fetches from the load's pod the latest response to each kind of failed request, up to `MAX_SAMPLES`.
 
-    Their endpoints and errors are masked as in the history. Returns `unavailable` if the request fails, as
-    with an older load.
+    Their endpoints and errors are masked as in the history. Returns `unavailable` if the request fails.
     """
     try:
         content = await services.loads.fetch_page(

@@ -16,6 +16,10 @@ SAME_MEMBERS_SHARE: Final = 0.5
 """How often an overlapping fault hits the members of the first one, if it may also hit others."""
 
 
+def _list_members(system: Object) -> tuple[str, ...]:
+    return SYSTEMS[system["kind"]].topology.members(system)
+
+
 def count_minority(system: Object) -> int:
     """Returns how many members may fail at once: a minority of the system's smallest group or voters."""
     kind = SYSTEMS[system["kind"]]
@@ -64,7 +68,7 @@ def find_target_errors(nemesis: Nemesis, system: Object) -> list[str]:
 
 def find_faults_without_links(nemesis: Nemesis, system: Object) -> dict[str, str]:
     """Returns why each fault on links is impossible, by its name, if the system has a single member."""
-    if len(SYSTEMS[system["kind"]].topology.members(system)) != 1:
+    if len(_list_members(system)) != 1:
         return {}
     drawable = list_nemesis_faults()
     reasons: dict[str, str] = {}
@@ -78,7 +82,7 @@ def draw_spec(nemesis: Nemesis, drawn: DrawnFault, system: Object) -> dict[str, 
     """Draws the fault's targets and parameters, and returns them as a spec without a selector."""
     rng = random.Random(drawn.seed)
     targets = _draw_members(nemesis, drawn, system, rng)
-    is_minority = 2 * len(targets) < len(SYSTEMS[system["kind"]].topology.members(system))
+    is_minority = 2 * len(targets) < len(_list_members(system))
     aim = Aim({"members": targets}, drawn.duration_ms / 1000, is_minority=is_minority, rng=rng)
     step = list_nemesis_faults()[drawn.name].build(aim)[drawn.step]
     return {**step.spec, "duration": f"{drawn.duration_ms}ms", "seed": drawn.seed}
@@ -93,7 +97,7 @@ def _list_possible_targets(nemesis: Nemesis, system: Object) -> list[TargetName]
 def _draw_members(nemesis: Nemesis, drawn: DrawnFault, system: Object, rng: random.Random) -> list[str]:
     """Draws the members that the fault hits. `rng` is new, and has the fault's seed."""
     shape = list_nemesis_faults()[drawn.name]
-    members = SYSTEMS[system["kind"]].topology.members(system)
+    members = _list_members(system)
     if (first := drawn.follows) is not None:
         first_members = _draw_members(nemesis, first, system, random.Random(first.seed))
         if first.spares_a_member:
@@ -104,7 +108,7 @@ def _draw_members(nemesis: Nemesis, drawn: DrawnFault, system: Object, rng: rand
         # Corruption outlasts its fault unnoticed, so it must not add up to a majority over the run.
         members = members[: count_minority(system)]
     count = _draw_count(nemesis, system, rng, needs_minority=shape.needs_minority)
-    total = len(SYSTEMS[system["kind"]].topology.members(system))
+    total = len(_list_members(system))
     return rng.sample(members, min(count, len(members), total - drawn.spares_a_member))
 
 
@@ -117,5 +121,5 @@ def _draw_count(nemesis: Nemesis, system: Object, rng: random.Random, *, needs_m
         return 1
     if target == "minority" or needs_minority:
         return rng.randint(1, min(count_minority(system), MAX_MINORITY))
-    total = len(SYSTEMS[system["kind"]].topology.members(system))
+    total = len(_list_members(system))
     return total if target == "all" else total // 2 + 1

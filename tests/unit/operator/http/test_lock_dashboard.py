@@ -22,7 +22,8 @@ SYSTEM = Key("LockComparison", "lab", "locks")
 
 def put_comparison(lab: Lab, *, set_owner: str = "comparison", pod_owner: str = "set") -> None:
     def metadata(name: str, uid: str, owner: str = "") -> dict[str, Any]:
-        owners = [{"uid": owner, "controller": True}] if owner else []
+        kind, owner_name = ("StatefulSet", "locks-locust") if uid == "pod" else (SYSTEM.kind, SYSTEM.name)
+        owners = [{"kind": kind, "name": owner_name, "uid": owner, "controller": True}] if owner else []
         return {"namespace": "lab", "name": name, "uid": uid, "ownerReferences": owners}
 
     lab.cache.put({"kind": SYSTEM.kind, "metadata": metadata("locks", "comparison"), "spec": {}})
