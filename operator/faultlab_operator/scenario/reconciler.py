@@ -41,6 +41,7 @@ log = logging.getLogger(__name__)
 KIND = "Scenario"
 CLEANUP_RETRY_S = 1.0
 STORAGE_RETRY_S = 5.0
+ROLLOUT_POLL_S = 2.0
 ACTION_TIMEOUT_S = 45.0
 """Longer than any request that an action makes."""
 
@@ -103,7 +104,13 @@ class ScenarioReconciler:
         try:
             run = await self._get_or_create_run(scenario)
         except StorageError as error:
-            return await self._wait_for_room(scenario, error)
+            await self._report_wait(scenario, str(error))
+            return STORAGE_RETRY_S
+        if status.phase is None and (mismatch := await self._find_version_mismatch()):
+            now = format_time(self._services.clock.now())
+            run.recorder.add_once("scenario", "Progress", f"waiting: {mismatch}", now, subject=mismatch)
+            await self._report_wait(scenario, mismatch)
+            return ROLLOUT_POLL_S
         before = read_progress(status)
         environment = KubernetesEnvironment(self._services, scenario, run, status.seed)
         observed = await environment.observe()
@@ -125,17 +132,19 @@ class ScenarioReconciler:
             await self._close_run(scenario.metadata.uid)
         return step.requeue_after_s
 
-    async def _wait_for_room(self, scenario: Scenario, error: StorageError) -> float:
-        """Writes the artifact store's error to the status, and returns the seconds until the next try.
+    async def _find_version_mismatch(self) -> str:
+        """Checks the agents of all nodes, because the run's pods may be placed on any."""
+        if self._agents is None:
+            return ""
+        return await self._agents.find_version_mismatch(self._agents.list_nodes())
 
-        A run cannot start or resume without space in the store.
-        """
-        self._set_conditions(scenario, read_progress(scenario.status), str(error))
+    async def _report_wait(self, scenario: Scenario, problem: str) -> None:
+        """Writes to the status why the run cannot start or resume yet."""
+        self._set_conditions(scenario, read_progress(scenario.status), problem)
         metadata = scenario.metadata
         await self._services.kube.patch_status(
             KIND, metadata.namespace, metadata.name, scenario.status.wire(), uid=metadata.uid
         )
-        return STORAGE_RETRY_S
 
     async def _retry_cleanup(self, scenario: Scenario) -> float | None:
         """Repeats the cleanup of a finished run, and returns when to check again if something was left."""

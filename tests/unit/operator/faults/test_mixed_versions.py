@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
 import aiohttp
@@ -22,6 +23,7 @@ from faultlab_operator.faults.reconciler import SELECT_WINDOW_S
 from faultlab_operator.http.guard import add_headers
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 from faultlab_operator.loads.status import describe_image_problem
+from faultlab_operator.scenario.reconciler import ScenarioReconciler
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.platforms import needs_linux
@@ -29,6 +31,7 @@ from tests.support.polling import until
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.driving import MINORITY, driven
 from tests.unit.operator.faults.fakes import make_lab
+from tests.unit.operator.scenario.surroundings import Lab, events_of
 
 BOTH_NODES = {"node-0", "node-1"}
 
@@ -126,3 +129,25 @@ def test_a_loads_own_image_of_another_version_is_a_bad_image(words: str) -> None
 
     assert_mentions(describe(f"faultlab-load: /load.json: {words}"), "mine:1", words, "FROM", VERSION)
     assert describe(f"ValidationError: {words}") == ""
+
+
+@pytest.mark.slow
+async def test_a_run_waits_before_its_first_phase_and_says_why_once(tmp_path: Path) -> None:
+    lab = Lab(tmp_path)
+    agents = Mock(find_version_mismatch=AsyncMock(return_value="node-1 has another version"))
+    key = await lab.scenario()
+    reconciler = ScenarioReconciler(lab.services, lab.store, agents)
+    for _ in range(2):
+        assert await reconciler.reconcile(key)
+    status = lab.status(key)
+    assert not status.get("phases"), "the timeout must not begin"
+    assert "node-1 has another version" in [condition["message"] for condition in status["conditions"]]
+    assert ["node-1" in event.message for event in events_of(lab)] == [True]
+
+    agents.find_version_mismatch.return_value = ""
+    await reconciler.reconcile(key)
+    assert lab.status(key)["phase"] == "Pending"
+    agents.find_version_mismatch.return_value = "node-1 has another version"
+    await reconciler.reconcile(key)
+    assert lab.status(key)["phase"] == "Deploy", "a run that has begun goes on"
+    await reconciler.close()
