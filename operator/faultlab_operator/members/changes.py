@@ -88,7 +88,6 @@ class ChangeDetector:
             role=status.role,
             leader=status.leader,
             message=f"{status.member} {change.description}",
-            detail=status.shard,
             weight=change.weight,
             facts=ShardElection(status.shard).as_json()
             if status.shard and change.type in ShardElection.EVENTS

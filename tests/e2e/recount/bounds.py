@@ -75,7 +75,7 @@ def _is_served(call: Call) -> bool:
 
 def _of_samples(run: Run, check: str, within: range) -> float:
     field = {"followerLag": "lag", "bytesPerWrite": "peerBytes", "cpuMsPerWrite": "cpuMs"}.get(check, check)
-    events = (event | json.loads(event["detail"]) for event in run.of_type("StatusSampled"))
+    events = (event | event["facts"]["counters"] for event in run.of_type("StatusSampled"))
     samples = [event for event in events if event["timeNs"] in within and field in event]
     if not check.endswith("PerWrite"):
         return float(max(reversed(samples), key=lambda sample: sample["term"])[field])

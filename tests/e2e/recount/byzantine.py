@@ -22,7 +22,7 @@ def fork(run: Run, _: re.Match[str]) -> Values:
 
 @figure("valuesDecided")
 def values_decided(run: Run) -> float:
-    return len({event["detail"] for event in _of_honest_members(run, "Decided")})
+    return len({event["facts"]["value"] for event in _of_honest_members(run, "Decided")})
 
 
 @figure("liars")
@@ -41,7 +41,7 @@ def liars_tolerated(run: Run) -> float:
 
 @figure("liarsProven")
 def liars_proven(run: Run) -> float:
-    return len({event["detail"].split()[0] for event in run.of_type("LieProven")})
+    return len({event["facts"]["liar"] for event in run.of_type("LieProven")})
 
 
 @figure("viewChanges")

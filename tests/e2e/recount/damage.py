@@ -276,7 +276,7 @@ def foreign(run: Run, _: re.Match[str]) -> Values:
 
 @figure("valuesChosen")
 def values_chosen(run: Run) -> int:
-    return len({event["detail"] for event in run.of_type("ValueChosen")})
+    return len({event["facts"]["value"] for event in run.of_type("ValueChosen")})
 
 
 @rule(r"<n> different values were chosen")

@@ -1,6 +1,5 @@
 """The figures of a period: throughput, latency, errors, and what the members' samples give."""
 
-import json
 import re
 
 from .files import Call, Json, Run
@@ -21,7 +20,7 @@ def _calls(run: Run, match: re.Match[str]) -> list[Call]:
 
 def _samples(run: Run, match: re.Match[str], field: str) -> list[Json]:
     events = [event for event in run.of_type("StatusSampled") if event["timeNs"] in _period(match)]
-    return [sample for event in events if field in (sample := event | json.loads(event["detail"]))]
+    return [sample for event in events if field in (sample := event | event["facts"]["counters"])]
 
 
 def _of_last_leader(run: Run, match: re.Match[str], field: str) -> list[int]:

@@ -1,6 +1,5 @@
 """A QuorumStore's repairs, and the anomalies of quorums and timestamps."""
 
-import json
 import re
 from collections import defaultdict
 from functools import lru_cache
@@ -11,7 +10,7 @@ from .rules import Values, figure, format_duration, format_time, rule
 
 
 def _reports(run: Run, name: str) -> list[tuple[int, int]]:
-    counts = [(event["timeNs"], json.loads(event["detail"]).get(name)) for event in run.of_type("Repairs")]
+    counts = [(event["timeNs"], event["facts"]["counts"].get(name)) for event in run.of_type("Repairs")]
     return [(time, count) for time, count in counts if count and time <= run.calls[-1].start]
 
 

@@ -61,7 +61,7 @@ def elected(run: Run, match: re.Match[str]) -> Values:
 
 @rule(r"^<name> took over from <name> as primary of <name> <time> after the fault began")
 def elected_in_a_shard(run: Run, match: re.Match[str]) -> Values:
-    own = [event for event in run.of_type("LeaderElected") if event.get("detail") == match[3]]
+    own = [event for event in run.of_type("LeaderElected") if event.get("facts", {}).get("shard") == match[3]]
     for fault in run.faults:
         for old in [event["subject"] for event in own if event["timeNs"] < fault.start][-1:]:
             for new in [e for e in own if e["timeNs"] >= fault.start and e["subject"] != old][:1]:

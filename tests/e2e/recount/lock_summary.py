@@ -16,11 +16,11 @@ MS = 10**6
 
 
 def _overlaps_ns(lock: Lock) -> list[int]:
-    ended = {event["detail"]: event["timeNs"] for event, *_ in lock.reported("OverlapEnded")}
-    began = [event for event, *_ in lock.reported("Overlap")]
-    if any(event["detail"] not in ended for event in began):
+    ended = {tuple(holders): event["timeNs"] for event, *holders in lock.reported("OverlapEnded")}
+    began = [(tuple(holders), event["timeNs"]) for event, *holders in lock.reported("Overlap")]
+    if any(holders not in ended for holders, _ in began):
         return []
-    return [ended[event["detail"]] - event["timeNs"] for event in began]
+    return [ended[holders] - time_ns for holders, time_ns in began]
 
 
 def _late_writes(outcome: str, lock: Lock) -> int:

@@ -1,6 +1,5 @@
 """The numbers in sentences and tables about locks."""
 
-import json
 import math
 import re
 from collections import Counter
@@ -43,13 +42,23 @@ class Lock:
         return [line for line in self.lines if (line["f"], line["type"]) == (f, type_)]
 
     def reported(self, type_: str) -> list[tuple[Any, ...]]:
-        """The guard's events, each with the words of its detail after the lock."""
-        events = self.run.of_type(type_)
-        return [(e, *e["detail"].split()[1:]) for e in events if e["detail"].split()[0] == self.name]
+        """The guard's events, each with its two clients and, for a late write, the outcome."""
+        rows: list[tuple[Any, ...]] = []
+        for event in self.run.of_type(type_):
+            facts = event["facts"]
+            if facts["lock"] != self.name:
+                continue
+            if type_ == "StaleWrite":
+                outcome = "accepted" if facts["accepted"] else "refused"
+                rows.append((event, facts["writer"], facts["latest"], outcome))
+            else:
+                rows.append((event, facts["entered"], facts["inside"]))
+        return rows
 
     def lease_end(self, event: Json) -> str:
-        evidence = (json.loads(report["detail"]) for report in self.run.of_type("Evidence"))
-        left_ms = next(proof["leaseLeftMs"] for proof in evidence if proof["about"] == event["detail"])
+        evidence = (report["facts"] for report in self.run.of_type("Evidence"))
+        about = "lateWrite" if event["type"] == "StaleWrite" else "overlap"
+        left_ms = next(proof["leaseLeftMs"] for proof in evidence if proof.get(about) == event["facts"])
         return format_time(event["timeNs"] + left_ms * 10**6)
 
     def value_before(self, writer: str) -> str:

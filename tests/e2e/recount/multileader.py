@@ -1,6 +1,5 @@
 """The conflicts and counters of a MultiLeaderStore."""
 
-import json
 import re
 
 from .files import Json, Run
@@ -9,7 +8,7 @@ from .rules import Values, figure, rule
 
 def _conflicts(run: Run) -> dict[int, Json]:
     fields = ("key", "type", "timestamp", "site", "base")
-    rows = [row for event in run.of_type("Conflicts") for row in json.loads(event["detail"])]
+    rows = [row for event in run.of_type("Conflicts") for row in event["facts"]["writes"]]
     return {row[2]: dict(zip(fields, row, strict=True)) for row in rows}
 
 

@@ -3,7 +3,6 @@
 Keys are placed by CRC16, the default, as in every library scenario that injects a fault into a ShardedStore.
 """
 
-import json
 import re
 from binascii import crc_hqx
 from collections.abc import Iterator
@@ -30,7 +29,7 @@ class Affected(NamedTuple):
 def _handovers(run: Run) -> list[Json]:
     first: dict[str, Json] = {}
     for event in run.of_type("Took"):
-        first.setdefault(event["detail"], {**json.loads(event["detail"]), "timeNs": event["timeNs"]})
+        first.setdefault(str(event["facts"]), {**event["facts"], "timeNs": event["timeNs"]})
     return list(first.values())
 
 
@@ -40,7 +39,7 @@ def _leaders(run: Run, time_ns: int) -> dict[int, tuple[str, int]]:
         handover["shard"]: handover["group"] for handover in _handovers(run) if handover["timeNs"] <= time_ns
     }
     elections = sorted(run.of_type("ShardLed"), key=lambda event: event["term"])
-    nodes = {int(e["detail"].split()[1]): e["subject"] for e in elections if e["timeNs"] <= time_ns}
+    nodes = {e["facts"]["group"]: e["subject"] for e in elections if e["timeNs"] <= time_ns}
     return {shard: (nodes[group], group) for shard, group in groups.items() if shard and group in nodes}
 
 
@@ -166,7 +165,7 @@ def _samples(run: Run) -> list[Json]:
 
 
 def _imbalance(samples: list[Json]) -> float:
-    loads = [json.loads(event["detail"])["nodes"] for event in samples]
+    loads = [event["facts"]["nodes"] for event in samples]
     totals = [sum(load.get(node, 0) for load in loads) for node in loads[-1]]
     return max(totals) / fmean(totals)
 

@@ -1,6 +1,5 @@
 """What the customers and the members of an OrderProcessing saw while its load ran."""
 
-import json
 import re
 from datetime import datetime
 from statistics import median
@@ -13,8 +12,8 @@ S = 10**9
 
 
 def _facts(run: Run, event_type: str) -> list[Json]:
-    """Returns the facts of the events of this type. The first release with a shop has them in `detail`."""
-    return [event | (event.get("facts") or json.loads(event["detail"])) for event in run.of_type(event_type)]
+    """Returns the facts of the events of this type."""
+    return [event | event["facts"] for event in run.of_type(event_type)]
 
 
 def epoch_ns(run: Run) -> int:

@@ -1,6 +1,5 @@
 """Collects the events that members report during a run into its record."""
 
-import json
 from collections.abc import Callable, Mapping
 from datetime import timedelta
 from typing import Any, Final
@@ -129,7 +128,6 @@ class EventCollector:
                     subject=name,
                     term=view.status.term,
                     incarnation=view.status.started_at,
-                    detail=json.dumps(sample),
                     facts=StatusSample(sample).as_json(),
                 )
 

@@ -163,10 +163,9 @@ class HostedMember(MemberShell):
         state = facts.as_json()
         if state != self._replica_state:
             self._replica_state = state
-            detail = msgspec.json.encode(counts).decode()
-            message = f"{self._address.name} has {detail}"
+            message = f"{self._address.name} has {msgspec.json.encode(counts).decode()}"
             self._recorder.record(
-                Event(type=REPLICA_STATE, message=message, detail=detail, weight="checkpoint", facts=facts)
+                Event(type=REPLICA_STATE, message=message, weight="checkpoint", facts=facts)
             )
 
     # The client port (runtime/resp/handler.py).

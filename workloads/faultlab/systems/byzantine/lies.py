@@ -86,7 +86,7 @@ class Member(Witness):
             if lie is None:
                 self.emit("StopsLying", "is honest again")
             else:
-                self.emit("Lies", f"begins to lie: {lie.kind}", detail=lie.kind, facts=Lying(lie.kind))
+                self.emit("Lies", f"begins to lie: {lie.kind}", facts=Lying(lie.kind))
 
     def _tamper(self, lie: Lie, message: Message) -> list[Message]:
         """Returns what is sent instead of an honest message, and counts it if that is a lie.

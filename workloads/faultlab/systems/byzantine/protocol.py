@@ -138,7 +138,6 @@ class Replica(ProtocolRole[DurableState]):
                     "Accepted",
                     f"accepts {quote_value(proposal.value)} from {proposal.member} in view {proposal.view}",
                     term=proposal.view,
-                    detail=quote_value(proposal.value),
                     weight="detail",
                     facts=Acceptance(quote_value(proposal.value)),
                 )
@@ -168,7 +167,7 @@ class Replica(ProtocolRole[DurableState]):
             value = quote_value(committed[0].value)
             signers = tuple(sorted(statement.member for statement in committed))
             message = f"decides {value} on the commits of {', '.join(signers)}"
-            self.emit("Decided", message, detail=value, facts=Decision(value, signers))
+            self.emit("Decided", message, facts=Decision(value, signers))
 
     # View changes (4.4), and when to begin one (4.5.2).
 

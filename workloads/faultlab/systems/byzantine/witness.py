@@ -55,7 +55,7 @@ class Witness(Replica):
             if self.silent_ticks[member] == self.settings.view_ticks * 3 // 2:
                 self.suspects.append(member)
                 message = f"suspects {member}, which has gone quiet"
-                self.emit("Suspects", message, detail=member, facts=Suspicion(member))
+                self.emit("Suspects", message, facts=Suspicion(member))
 
     def record(self, statement: Signed) -> None:
         """Logs a statement, and reports any lie that it proves together with its signer's earlier ones.
@@ -70,7 +70,6 @@ class Witness(Replica):
                 self.emit(
                     "LieProven",
                     f"proves that {member} lies ({lie}): it signed {earlier} and {statement}",
-                    detail=f"{member} {lie}",
                     facts=ProvenLie(member, lie, (earlier.claim, statement.claim)),
                 )
         super().record(statement)

@@ -287,7 +287,7 @@ class Replica(ProtocolRole[m.DurableState]):
         if self.repairs.keys() - {"hashBytes"} or self.repairs["hashBytes"] > 1024:  # Not for an idle round.
             facts = Repairs(dict(self.repairs))
             text = msgspec.json.encode(facts.counts).decode()
-            self.emit("Repairs", f"counts repairs: {text}", detail=text, weight="checkpoint", facts=facts)
+            self.emit("Repairs", f"counts repairs: {text}", weight="checkpoint", facts=facts)
             self.repairs.clear()
 
 

@@ -271,7 +271,6 @@ class Site(ProtocolRole[m.DurableState]):
         self.emit(
             "Conflicts",
             f"finds conflicting writes: {len(rows)}",
-            detail=msgspec.json.encode(rows).decode(),
             weight="checkpoint",
             facts=Conflicts(tuple(rows)),
         )

@@ -150,7 +150,7 @@ class Learner(ProtocolRole[DurableState]):
             self.chosen = value
             text = value.decode(errors="replace")
             message = f"learns that {text!r} is chosen"
-            self.emit("ValueChosen", message, term=ballot[0], detail=text, facts=ChosenValue(text))
+            self.emit("ValueChosen", message, term=ballot[0], facts=ChosenValue(text))
 
 
 class Proposer(Learner):

@@ -67,14 +67,14 @@ class EventReporter:
         if agent.fence and agent.fence != self._fence:
             members = ", ".join(agent.fence.members)
             message = f"won, and asks to have {members} ended"
-            self._emit("FencingRequested", message, facts=Fencing(agent.fence.members), detail=members)
+            self._emit("FencingRequested", message, facts=Fencing(agent.fence.members))
         elif self._fence and not agent.fence and agent.role == "candidate":
             members = ", ".join(self._fence.members)
             message = f"hears that the pod of {members} has ended"
-            self._emit("Fenced", message, facts=Fencing(self._fence.members), detail=members)
+            self._emit("Fenced", message, facts=Fencing(self._fence.members))
         if isinstance(action, Clone) and server is not None:
             message = f"cannot follow {action.leader} with its own log, and copies that one's data"
-            self._emit("DataReplaced", message, facts=DataReplaced(action.leader), detail=action.leader)
+            self._emit("DataReplaced", message, facts=DataReplaced(action.leader))
         if server and server.lsn != self._checkpoint[0] and now >= self._checkpoint[1]:
             self._checkpoint = server.lsn, now + _CHECKPOINT_S
             self._emit("Position", f"is at byte {server.lsn} of its log", "checkpoint", index=server.lsn)

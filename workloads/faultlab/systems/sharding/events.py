@@ -4,8 +4,6 @@ import logging
 from collections.abc import Callable
 from typing import Any
 
-import msgspec
-
 from faultlab.contract.facts import Facts
 from faultlab.contract.facts.sharding import GroupLed, Handover
 from faultlab.contract.member import MemberEvent, Weight
@@ -66,10 +64,9 @@ def emit_handover(
     """Emits the event that a group led by this node has started or stopped owning `ranges`."""
     pieces = tuple((start.hex(), None if end is None else end.hex()) for start, end in ranges)
     handover = Handover(move, group, shard, pieces)
-    detail = msgspec.json.encode(handover).decode()
     verb = "takes over" if owned else "hands over"
     message = f"shard {shard} {verb} the keys that move"
-    emitter.emit("Took" if owned else "Gave", message, "detail", index=move, detail=detail, facts=handover)
+    emitter.emit("Took" if owned else "Gave", message, "detail", index=move, facts=handover)
 
 
 def make_directory_reporter(emitter: EventEmitter, tick_s: float) -> EventReporter:
@@ -102,7 +99,6 @@ class GroupEventReporter(EventReporter):
                 "detail",
                 event.term,
                 GroupLed(self._group),
-                detail=f"group {self._group}",
             )
         elif event.type == "InvariantViolated":
             shard = self._describe_group()

@@ -153,8 +153,8 @@ class Member(ProtocolRole[DurableState]):
         await self.tasks.wait(("reply", number), _REQUEST_TIMEOUT_MS)
 
     def report(self, event: str, message: str, facts: Facts, weight: Weight = "news") -> None:
-        """Emits an event with facts for the judge. Readers of earlier releases look for them in `detail`."""
-        self.emit(event, message, facts=facts, detail=msgspec.json.encode(facts).decode(), weight=weight)
+        """Emits an event with facts for the judge."""
+        self.emit(event, message, facts=facts, weight=weight)
 
     def record_poll(self, duty: str, *, idle: bool) -> None:
         """Records whether a task found nothing to do. An audit waits until all tasks are idle."""

@@ -36,7 +36,6 @@ from faultlab.contract.locks import (
     TOKENS_RESTARTED,
     UNAVAILABLE_AFTER_S,
     Contents,
-    Evidence,
     GuardedRegister,
     LockCounts,
     parse_tenure_owner,
@@ -279,29 +278,18 @@ class Guard(ProtocolRole[NoState]):
                 del section.overlaps[name]
                 sentence = f"sees that {name} and {met[-1]} no longer both hold {lock}"
                 ended = TwoHolders(lock, name, met[-1])
-                self.emit(OVERLAP_ENDED, sentence, detail=_format_detail(ended), weight="detail", facts=ended)
+                self.emit(OVERLAP_ENDED, sentence, weight="detail", facts=ended)
 
     def _report(
         self, event: str, message: str, violation: TwoHolders | LateWrite, evidence: GuardEvidence
     ) -> None:
-        """Emits a violation, and its evidence as a separate event, where readers of earlier releases expect
-        it.
-        """
-        about = _format_detail(violation)
-        self._announce(event, message, violation, about)
-        earlier = Evidence(
-            about, evidence.lease_left_ms, evidence.before, evidence.after, evidence.highest_token
-        )
-        detail = msgspec.json.encode(earlier).decode()
-        self.emit(
-            EVIDENCE, f"records the details of {about}", detail=detail, weight="checkpoint", facts=evidence
-        )
+        """Emits a violation, and its evidence as a separate event, which no timeline shows."""
+        self._announce(event, message, violation)
+        self.emit(EVIDENCE, f"records the details for {violation.lock}", weight="checkpoint", facts=evidence)
 
-    def _announce(
-        self, event: str, message: str, facts: Facts | None = None, detail: str | None = None
-    ) -> None:
+    def _announce(self, event: str, message: str, facts: Facts | None = None) -> None:
         """Emits an event about a lock. Unlike `emit`, it does not put the guard's name first."""
-        self._events.append(Event(type=event, message=message, detail=detail, facts=facts))
+        self._events.append(Event(type=event, message=message, facts=facts))
 
     def _report_recovery(self, lock: str, unavailable_ms: int) -> None:
         """Emits an event if nobody got the lock for long enough that it counts as unavailable."""
@@ -410,13 +398,3 @@ class Guard(ProtocolRole[NoState]):
                 highest_token=highest_token,
             ),
         )
-
-
-def _format_detail(violation: TwoHolders | LateWrite) -> str:
-    """Formats an event's `detail`, with the words in the order that readers of earlier releases expect."""
-    if isinstance(violation, TwoHolders):
-        return f"{violation.lock} {violation.entered} {violation.inside}"
-    return (
-        f"{violation.lock} {violation.writer} {violation.latest} "
-        f"{'accepted' if violation.accepted else 'refused'}"
-    )

@@ -120,7 +120,7 @@ class Controller:
                 description = f"begins {describe_move(move)}: {move.reason or 'no reason given'}"
                 facts = MoveNotice(move.kind, description=description, shard=move.source)
                 message = f"{describe_move(move)} begins"
-                self._emitter.emit("MoveBegun", message, index=move.id, detail=move.kind, facts=facts)
+                self._emitter.emit("MoveBegun", message, index=move.id, facts=facts)
 
     def change(self, new: ShardMap, on_done: Callable[[bool], None]) -> bool:
         """Starts to replace the current map with `new`, and later calls `on_done` with whether that
@@ -228,7 +228,7 @@ class Controller:
                 return
             self._begun.discard(move.id)
             facts = MoveNotice(move.kind, description=f"{describe_move(move)} {outcome}", shard=move.source)
-            self._emitter.emit(event, facts.description, index=move.id, detail=move.kind, facts=facts)
+            self._emitter.emit(event, facts.description, index=move.id, facts=facts)
 
         self.change(change_map(current, move), on_done)
 

@@ -142,9 +142,7 @@ class Rebalancer:
         busiest = max(loads.nodes, key=loads.nodes.__getitem__, default=None)
         if busiest is not None:
             message = f"{busiest} is the busiest node, with {loads.nodes[busiest]:.0f} operations/s"
-            self._emitter.emit(
-                "LoadSeen", message, "checkpoint", detail=msgspec.json.encode(loads).decode(), facts=loads
-            )
+            self._emitter.emit("LoadSeen", message, "checkpoint", facts=loads)
 
     def _evaluate(self, now_s: float, current: ShardMap) -> None:
         """Runs the mitigator, emits the changes of hot spots, and applies its decisions to the map.
@@ -211,12 +209,12 @@ class Rebalancer:
             facts = HotSpotNotice(
                 spot.label, description=description, shard=_get_hot_shard(spot), node=spot.node
             )
-            self._emitter.emit("HotSpotFound", description, detail=spot.label, facts=facts)
+            self._emitter.emit("HotSpotFound", description, facts=facts)
         for key in before.keys() - after.keys():
             spot = before[key]
             description = describe_relief(spot, self._loads, now_s)
             facts = HotSpotNotice(spot.label, description=description, node=spot.node)
-            self._emitter.emit("HotSpotGone", description, detail=spot.label, facts=facts)
+            self._emitter.emit("HotSpotGone", description, facts=facts)
 
     def _on_scatter_done(self, decision: Decision, failure: str) -> None:
         """Records a decision to scatter keys as applied, or as not applied if `failure` is not empty."""
@@ -244,7 +242,7 @@ class Rebalancer:
             node=None if spot is None else spot.node,
         )
         message = summarize_decision(decision, acted=acted) + (f" ({failure})" if failure else "")
-        self._emitter.emit(kind, message, detail=decision.mitigation, facts=facts)
+        self._emitter.emit(kind, message, facts=facts)
         self.decisions.append(
             DecisionStatus(self._emitter.clock.wall_time(), decision.mitigation, description, acted)
         )

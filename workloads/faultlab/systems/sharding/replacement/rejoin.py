@@ -176,9 +176,7 @@ class RejoinManager:
         def on_done(done: bool) -> None:
             if done:
                 message = f"{node} rejoins with a new disk, and votes again once it has copied its shards"
-                self.emitter.emit(
-                    "NodeReplaced", message, index=current.version + 1, detail=node, facts=Replacement(node)
-                )
+                self.emitter.emit("NodeReplaced", message, index=current.version + 1, facts=Replacement(node))
 
         self.controller.change(admit(current, node, request.disk), on_done)
 
