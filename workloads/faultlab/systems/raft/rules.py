@@ -16,6 +16,7 @@ CoreRule: TypeAlias = Literal[
     "commitOldTerms",
     "electStale",
     "appendAnywhere",
+    "acceptOldAppends",
     "oneMajority",
     "changeWhilePending",
     "countLearners",
@@ -33,6 +34,7 @@ CoreRule: TypeAlias = Literal[
 - `commitOldTerms` (5.4.2): entries of earlier terms are committed by counting.
 - `electStale` (5.4.1): a vote is granted to a log that lacks entries.
 - `appendAnywhere` (5.3): the entry before an append is not compared.
+- `acceptOldAppends` (figure 2, AppendEntries 1): a follower accepts appends of an earlier term.
 - `oneMajority` (thesis, 4.3): in joint consensus only the new voters count.
 - `changeWhilePending` (thesis, 4.1): a membership change begins before the one before is committed.
 - `countLearners` (thesis, 4.2.1): learners count towards the voters' majority.

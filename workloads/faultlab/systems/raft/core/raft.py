@@ -165,7 +165,7 @@ class Raft:
             if not self._roles.enter_later_term(message):
                 return
         elif message.term < state.term:
-            self._roles.reject_earlier_term(message)
+            self._handle_earlier_term(message)
             return
         self._dispatch(message)
         # The message may have appended or truncated a configuration entry.
@@ -519,6 +519,18 @@ class Raft:
         """The next entry to send to each other member; empty unless this member leads."""
         leadership = self._roles.leadership
         return {} if leadership is None else {node: peer.next for node, peer in leadership.peers.items()}
+
+    def _handle_earlier_term(self, message: Message) -> None:
+        """Rejects a message of an earlier term, unless the deliberate bug acceptOldAppends obeys it."""
+        state = self._state
+        if (
+            state.config.break_rule == "acceptOldAppends"
+            and type(message) is Append
+            and self.role == "follower"
+        ):
+            handle_append(state, message)
+        else:
+            self._roles.reject_earlier_term(message)
 
     def _dispatch(self, message: Message) -> None:
         """Handles a message of the current term, or a pre-vote for a later one. Common types come first."""

@@ -67,6 +67,10 @@ GUARDS: Mapping[Rule, Guard] = MappingProxyType(
             "an append is taken only where the entry before it matches (paper 5.3)",
             "logs with gaps and conflicting entries",
         ),
+        "acceptOldAppends": Guard(
+            "an append of an earlier term is rejected (paper, figure 2)",
+            "a deposed leader overwrites committed entries",
+        ),
         "oneMajority": Guard(
             "in joint consensus both majorities decide (thesis 4.3)",
             "old and new voters decide differently",
@@ -138,6 +142,7 @@ GUARDED_INVARIANTS: Mapping[Rule, tuple[str, ...]] = MappingProxyType(
         "commitOldTerms": ("commitment", "leader completeness"),
         "electStale": ("leader completeness",),
         "appendAnywhere": ("log matching",),
+        "acceptOldAppends": ("no committed entry is lost",),
         "oneMajority": ("commitment", "election safety", "leader completeness"),
         "changeWhilePending": (
             "election safety",

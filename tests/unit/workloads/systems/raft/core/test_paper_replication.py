@@ -356,6 +356,15 @@ def test_payload_bytes_in_flight_are_bounded_too_but_one_append_goes_always() ->
     assert sent_to_b() == [[6]]
 
 
+@pytest.mark.parametrize(("rule", "expected"), [(None, [1, 3]), ("acceptOldAppends", [1, 2])])
+def test_5_1_accept_old_appends_lets_a_deposed_leader_overwrite_the_log(
+    rule: str | None, expected: list[int]
+) -> None:
+    raft = make(log=(1, 3), break_rule=rule)
+    raft.step(append(2, (1, 1), (2,)))
+    assert terms(raft) == expected
+
+
 def test_5_3_append_anywhere_takes_entries_behind_one_that_contradicts_the_leader() -> None:
     for rule, expected in ((None, [1]), ("appendAnywhere", [1, 3])):
         raft = make(log=(1,), break_rule=rule)

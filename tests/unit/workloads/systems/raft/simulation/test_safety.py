@@ -151,17 +151,17 @@ def test_a_member_that_gives_up_a_committed_entry_is_reported(cluster: _Cluster)
 
 
 @pytest.mark.parametrize(
-    ("own_term", "leaders_term", "is_legal"), [(1, 2, True), (3, 2, False), (1, 3, False), (1, 4, False)]
+    ("own_term", "entry_term", "is_legal"), [(1, 2, True), (3, 2, False), (1, 3, False), (1, 4, False)]
 )
-def test_only_an_earlier_leader_may_overwrite_a_member_that_missed_the_term_of_the_commit(
-    cluster: _Cluster, own_term: int, leaders_term: int, is_legal: bool
+def test_only_an_entry_of_an_earlier_term_may_overwrite_a_member_that_missed_the_term_of_the_commit(
+    cluster: _Cluster, own_term: int, entry_term: int, is_legal: bool
 ) -> None:
     cluster.write("a", 1, 3)
     cluster.write("b", 1, 3)
     cluster.write("c", 1)
     cluster.safety.record_synced("c", [], HardState(own_term), None)
     cluster.commit("a", 2, 3)
-    cluster.safety.check_written("c", _entries(leaders_term), cluster.logs["c"])
+    cluster.safety.check_written("c", _entries(entry_term), cluster.logs["c"])
 
     assert ("no committed entry is lost" not in cluster.broken) == is_legal
 

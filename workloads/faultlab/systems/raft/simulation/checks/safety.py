@@ -10,7 +10,7 @@ far, and never reads through a member's log.
   an entry of its own term (5.4.2);
 - leader completeness: a leader has every entry that was committed in an earlier term;
 - state machine safety: all members apply the same entry at an index, and reach the same state;
-- no committed entry is lost: a committed index never gets another entry;
+- no committed entry is lost: a member that has seen the term of a commit never replaces the committed entry;
 - durability: a member restarts with every entry and vote that it had made durable.
 """
 
@@ -305,6 +305,9 @@ class SafetyChecker:
 
         A member that has never seen the term of the commit was not part of its majority. Raft lets a delayed
         message of an earlier leader overwrite that member's copy, which the current leader then restores.
+
+        The sender's term is not known here, only those of its entries. So a later leader that sends nothing
+        but old entries to such a member passes too, and `check_elected` reports that it lacks the entry.
         """
         new_terms = {entry.index: entry.term for entry in entries}
         latest_term = max(self._members[member].state.term, entries[-1].term)
