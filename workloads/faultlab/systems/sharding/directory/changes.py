@@ -150,18 +150,6 @@ def drop_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
     return remove_rule(old, rule)
 
 
-def begin_absorbing(old: ShardMap, key: bytes) -> ShardMap:
-    """Returns the map in which the parts of a legacy counter are being added to its key."""
-    return next_version(old, counted_since={**old.counted_since, key: 0})
-
-
-def finish_absorbing(old: ShardMap, key: bytes) -> ShardMap:
-    """Returns the map in which a legacy counter has become an ordinary one."""
-    return next_version(
-        old, counted_since={other: since for other, since in old.counted_since.items() if other != key}
-    )
-
-
 def remove_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
     """Returns the next version of the map, without any rule of this type for these keys."""
     return next_version(

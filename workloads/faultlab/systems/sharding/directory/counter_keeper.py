@@ -4,21 +4,19 @@ The keeper has no durable state, and every step can be repeated (store/counters.
 or the next leader simply starts again from what the map says.
 """
 
-from collections.abc import Callable
 from functools import partial
-from typing import Any
 
 from faultlab.runtime.resp.handler import Kind
-from faultlab.systems.raft.kv.data.instruction import Op
 
 from ..placement.shard_map import ShardMap, SubSharded
 from ..router.hot_keys.folding import fold, send_each
 from ..router.router import Router
 from ..router.stored_names import list_part_names
-from ..store.counters import add_up, parse_split
+from ..store.counters import parse_split
 from ..store.steps import Step
 from . import changes
 from .controller import Controller
+from .counter_migration import migrate_counter
 from .maps import MapCache
 
 OPEN_INTERVAL_S = 1.0
@@ -34,7 +32,7 @@ class CounterKeeper:
         self._maps = maps
         self._next_open_s = 0.0
         self._is_busy = False
-        """Whether a counter is being absorbed or withdrawn. One at a time, since each changes the map."""
+        """Whether a counter is being migrated or withdrawn. One at a time, since each changes the map."""
         self._turn = 0
 
     def advance(self, now_s: float, current: ShardMap) -> None:
@@ -48,12 +46,17 @@ class CounterKeeper:
                 if rule.written and rule.key not in current.counted_since
             ]
             send_each(self._router, Kind.WRITE, opens, lambda _: None, lambda _: None)
-        legacy = [rule for rule in rules if rule.key in current.counted_since]
-        due = legacy or [rule for rule in rules if not rule.written]
-        if due and not self._is_busy:
-            self._is_busy = True
-            self._turn += 1  # A counter with an unavailable shard must not hold up the others.
-            (self._absorb if legacy else self._withdraw)(current, due[self._turn % len(due)])
+        unmigrated = [rule for rule in rules if rule.key in current.counted_since]
+        due = unmigrated or [rule for rule in rules if not rule.written]
+        if not due or self._is_busy or (unmigrated and self._controller.check_counter_support()):
+            return
+        self._is_busy = True
+        self._turn += 1  # A counter with an unavailable shard must not hold up the others.
+        rule = due[self._turn % len(due)]
+        if unmigrated:
+            migrate_counter(self._router, current, rule, partial(self._change, current), self._end_attempt)
+        else:
+            self._withdraw(current, rule)
 
     def _withdraw(self, current: ShardMap, rule: SubSharded) -> None:
         """Has first the key and then the parts forget the counter, and removes its rule.
@@ -64,7 +67,8 @@ class CounterKeeper:
         finish = partial(self._change, current, changes.remove_rule(current, rule))
 
         def forget_parts(_results: object) -> None:
-            self._write([(Step.FORGET, name, current.version) for name in names], finish)
+            forgets = [(Step.FORGET, name, current.version) for name in names]
+            send_each(self._router, Kind.WRITE, forgets, finish, self._end_attempt)
 
         def on_error(error: str) -> None:
             split = parse_split(error)
@@ -76,32 +80,6 @@ class CounterKeeper:
         send_each(
             self._router, Kind.WRITE, [(Step.FORGET, rule.key, current.version)], forget_parts, on_error
         )
-
-    def _absorb(self, current: ShardMap, rule: SubSharded) -> None:
-        """Adds the parts of a legacy counter to its key and deletes them, once no node writes them any more.
-
-        The map first says that this has begun, which ends the reads that add them up.
-        """
-        if current.counted_since[rule.key]:
-            if self._controller.check_counter_support() is None:
-                self._change(current, changes.begin_absorbing(current, rule.key))
-            else:
-                self._end_attempt()
-            return
-        names = list_part_names(current.space, rule.key, rule.parts)
-        finish = partial(self._change, current, changes.finish_absorbing(current, rule.key))
-
-        def delete_parts(_results: object) -> None:
-            self._write([(Op.DEL, name) for name in names], finish)
-
-        def on_values(values: list[Any]) -> None:
-            self._write([(Step.ABSORB, rule.key, add_up(values))], delete_parts)
-
-        send_each(self._router, Kind.READ, [(Op.GET, name) for name in names], on_values, self._end_attempt)
-
-    def _write(self, commands: list[tuple[Any, ...]], on_done: Callable[[list[Any]], None]) -> None:
-        """Sends writes to the shards of their names, and ends the attempt if one fails."""
-        send_each(self._router, Kind.WRITE, commands, on_done, self._end_attempt)
 
     def _change(self, old: ShardMap, new: ShardMap, _results: object = None) -> None:
         """Ends the attempt, and writes the new map if `old` is still the current one."""

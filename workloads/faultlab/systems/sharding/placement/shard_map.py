@@ -146,10 +146,7 @@ class ShardMap(msgspec.Struct, frozen=True):
     moves: tuple[Move, ...] = ()
     rules: tuple[KeyRule, ...] = ()
     counted_since: dict[bytes, int] = {}
-    """The legacy counters, which 0.6.0 split, each with the map version that introduced its rule.
-
-    The version is 0 while the counter's parts are being absorbed (directory/counter_keeper.py).
-    """
+    """The counters that await directory/counter_migration.py, each with the map version that split it."""
     last_shard: ShardId = 0
     """The highest number that a shard has ever had."""
     last_group: GroupId = 0
@@ -161,7 +158,7 @@ class ShardMap(msgspec.Struct, frozen=True):
     replacements: dict[str, Replacement] | msgspec.UnsetType = msgspec.UNSET
     """Each node's latest replacement.
 
-    Omitted while there is none, because older versions compare maps by their bytes.
+    Omitted while there is none, because the compare-and-set of a stored map encodes it again.
     """
 
     @property

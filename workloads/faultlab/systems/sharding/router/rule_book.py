@@ -4,8 +4,6 @@ A rule reaches nodes at different times. A key that it relocates must not be rea
 shard's leader refuses requests for the key unless the sender marks them as knowing the rule.
 """
 
-from faultlab.systems.raft.kv.data.instruction import Op
-
 from ..placement.shard_map import Cached, Scattered, ShardMap, SubSharded
 from .covering import COVERED
 from .keys import all_keys
@@ -13,9 +11,9 @@ from .keys import all_keys
 RULE_APPLIED = b"\xc1\xc3"
 """A command prefix which says that the sender has applied the rule for the key."""
 IF_RULE_KNOWN = b"\xc1\xc2"
-"""The prefix with which 0.6.0 asks whether it may write a legacy counter's parts. It is always refused."""
-LEGACY_COUNTER = "a counter that an older version split is folded once every node runs this one"
-"""Why a command has to wait while there is a legacy counter (hot_keys/counters.py)."""
+"""The prefix with which a node asks to write an unmigrated counter's parts. It is always refused."""
+NOT_MIGRATED = "a counter that an older version split is folded once every node runs this one"
+"""Why a command has to wait for a counter's migration (directory/counter_migration.py)."""
 
 
 def strip_rule_prefix(command: bytes) -> bytes:
@@ -30,7 +28,7 @@ class RuleBook:
         self.cached: dict[bytes, Cached] = {}
         self.counters: dict[bytes, SubSharded] = {}
         self.scattered: list[Scattered] = []
-        self.legacy_counters: dict[bytes, SubSharded] = {}
+        self.unmigrated: dict[bytes, SubSharded] = {}
         """The split counters whose parts are stored as keys."""
         if shard_map is None:
             return
@@ -41,7 +39,7 @@ class RuleBook:
                 case SubSharded():
                     self.counters[rule.key] = rule
                     if rule.key in shard_map.counted_since:
-                        self.legacy_counters[rule.key] = rule
+                        self.unmigrated[rule.key] = rule
                 case Scattered():
                     self.scattered.append(rule)
 
@@ -50,7 +48,7 @@ class RuleBook:
 
     def find_relocating_rule(self, key: bytes) -> SubSharded | Scattered | None:
         """Returns the rule that stores the key under other names, or None."""
-        counter = self.legacy_counters.get(key)
+        counter = self.unmigrated.get(key)
         if counter is not None or not self.scattered:
             return counter
         return next(
@@ -62,14 +60,9 @@ class RuleBook:
         return key in self.cached or self.find_relocating_rule(key) is not None
 
     def conflicts_with(self, command: bytes) -> bool:
-        """Returns whether this node and the sender disagree on a rule that the command depends on.
-
-        An increment of a legacy counter does not depend on the rule, because the key itself keeps counting.
-        """
+        """Returns whether this node and the sender disagree on a rule that the command depends on."""
         if command[0] == COVERED:
             return command.startswith(IF_RULE_KNOWN)
-        if not self.legacy_counters and not self.scattered:
+        if not self.unmigrated and not self.scattered:
             return False
-        is_increment = command[1] == Op.INCR and command[0] < 0xA0
-        rules = map(self.find_relocating_rule, all_keys(command))
-        return any(rule is not None and not (is_increment and isinstance(rule, SubSharded)) for rule in rules)
+        return any(map(self.find_relocating_rule, all_keys(command)))

@@ -122,7 +122,7 @@ def parse_split(result: Result) -> Split | None:
 
 
 def add_up(values: list[Any]) -> bytes | None:
-    """Returns the value of a legacy counter from those of its key and parts, as 0.6.0 computed it.
+    """Returns the value of an unmigrated counter from those of its key and parts.
 
     That is their sum, or the first value if it is alone or any is not an integer; None if there is none.
     """
@@ -193,9 +193,9 @@ def _forget(counters: Counters, data: Keyspace, name: bytes, map_version: int) -
 
 
 def _absorb(counters: Counters, data: Keyspace, key: bytes, total: bytes | None) -> Result:
-    """Adds the sum of a legacy counter's parts to its key, once.
+    """Adds the sum of an unmigrated counter's parts to its key, once.
 
-    No record is forgotten while a legacy counter is left, so a `min_epoch` also says that this has happened.
+    No record is forgotten while such a counter is left, so a `min_epoch` also says that this has happened.
     """
     if key not in counters.records and not counters.min_epoch:
         counters.records[key] = Record(0, is_open=False)

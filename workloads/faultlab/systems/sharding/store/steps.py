@@ -68,7 +68,7 @@ class Step(IntEnum):
     FORGET = 94
     """`name, map version`"""
     ABSORB = 95
-    """`key, sum of the legacy parts`"""
+    """`key, sum of the parts` (directory/counter_migration.py)"""
 
 
 READ_STEPS = frozenset((Step.ASK, Step.RANGE, Step.COUNT, Step.PARTS))

@@ -196,7 +196,7 @@ def test_a_fold_that_its_node_began_and_left_is_finished_by_the_next_increment(s
     assert store.ask("GET", "hits") == b"108"
 
 
-class TestLegacy:
+class TestMigration:
     """Counters as 0.6.0 stored them: the parts are keys, and the key itself need not exist."""
 
     @staticmethod
@@ -216,9 +216,8 @@ class TestLegacy:
 
     @pytest.mark.parametrize("written", [True, False])
     @pytest.mark.parametrize(("own_value", "total"), [(None, b"70"), (5, b"75")])
-    def test_it_has_its_whole_sum_before_during_and_after_the_upgrade(self, own_value, total, written):
+    def test_it_has_its_whole_sum_once_all_nodes_are_upgraded(self, own_value, total, written):
         store = self.make_store(own_value, written=written)
-        assert [store.ask("GET", "hits"), store.ask("EXISTS", "hits")] == [total, 1]
         store.versions["n3"] = 2
         reads = []
         for _ in range(200):
@@ -253,14 +252,14 @@ class TestLegacy:
         rest(store, 1)
         assert [store.ask("GET", "hits"), store.ask("KEYS", "*")] == [b"75", [b"hits"]]
 
-    def test_beside_an_older_node_it_counts_and_refuses_what_could_be_wrong(self):
+    def test_beside_an_older_node_it_is_refused_and_stays_as_it_was(self):
         store = self.make_store(5, written=True)
-        store.count(8)
-        for command in ("SET hits 0 NX", "DEL hits", "DBSIZE"):
+        for command in ("GET hits", "MGET hits other", "INCR hits", "SET hits 0 NX", "DEL hits", "DBSIZE"):
             assert store.ask(*command.split()).startswith("-TRYAGAIN ")
-        assert store.ask("GET", "hits") == b"83"
         with pytest.raises(changes.ChangeRefused, match="n3"):
             store.nodes["n0"].controller.check_action(SetRule(SubSharded(b"other", 4)))
+        store.versions["n3"] = 2
+        assert store.ask("GET", "hits") == b"75"
 
     def test_an_older_node_gets_no_permission_to_write_its_parts(self):
         store = self.make_store(5, written=True)

@@ -95,7 +95,7 @@ def test_a_key_is_either_leased_or_split():
     assert shard.write(encode((Step.LEASE, KEY, "n1", 100, 1))) == 0
 
 
-def test_the_parts_of_a_legacy_counter_are_absorbed_once():
+def test_the_parts_of_an_unmigrated_counter_are_absorbed_once():
     shard = Shard()
     shard.write(command("SET", KEY, 5))
     for _ in range(2):

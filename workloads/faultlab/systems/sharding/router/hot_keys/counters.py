@@ -4,9 +4,6 @@ Increments rotate over the key and its parts, and return the value of the one th
 command goes to the key's shard as usual, which refuses it with `SPLIT` if it needs the parts. GET, MGET and
 STRLEN then add them up, and count each increment that runs meanwhile or not. Any other command folds the
 counter, and runs again on the one key. So a node needs the rule only to spread its increments.
-
-A *legacy* counter is one that 0.6.0 split. Its parts are ordinary keys, which no node of this version writes.
-Until the directory has absorbed them (directory/counter_keeper.py), it can only be read and incremented.
 """
 
 from collections.abc import Callable, Mapping
@@ -17,17 +14,16 @@ import msgspec
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind
 from faultlab.systems.raft.kv.data.instruction import Op, encode
-from faultlab.systems.sharding.directory.controller import MAP_KEY
-from faultlab.systems.sharding.placement.shard_map import DIRECTORY, SubSharded
+from faultlab.systems.sharding.placement.shard_map import SubSharded
 from faultlab.systems.sharding.placement.space import TokenSpace
 from faultlab.systems.sharding.router.continuation import CallbackSlot, is_error
 from faultlab.systems.sharding.router.hot_keys.folding import fold
 from faultlab.systems.sharding.router.multi_key import KeyArgs, MultiKeyRequest, RoutingContext
 from faultlab.systems.sharding.router.router import RoutedRequest
-from faultlab.systems.sharding.router.rule_book import LEGACY_COUNTER, RULE_APPLIED, strip_rule_prefix
+from faultlab.systems.sharding.router.rule_book import RULE_APPLIED, strip_rule_prefix
 from faultlab.systems.sharding.router.stored_names import list_part_names
-from faultlab.systems.sharding.store.counters import Split, add_up, parse_split
-from faultlab.systems.sharding.store.shard_store import ELSEWHERE, OLD_MAP
+from faultlab.systems.sharding.store.counters import Split, parse_split
+from faultlab.systems.sharding.store.shard_store import ELSEWHERE
 from faultlab.systems.sharding.store.steps import Step
 
 PROBE_INTERVAL_S = 0.25
@@ -114,56 +110,20 @@ class SplitCounters:
             request.slot.resolve(f"{ELSEWHERE}0", None, None)  # Its sender then reads the keys one by one.
             return
 
-        def on_values(values: list[Any]) -> None:
-            if None in values:
+        def on_parts(values: Any) -> None:
+            if is_error(values):
+                request.slot.resolve(values, None, None)
+            elif None in values:
                 self._fold(split, request)
             else:
                 request.resolve(make_reply(b"%d" % (split.base + sum(values))), None, None)
 
-        names = list_part_names(self._space, split.key, split.parts)
-        self._read(Step.PARTS, [(name, split.epoch) for name in names], request, on_values)
-
-    def handle_legacy(self, rule: SubSharded, request: RoutedRequest) -> None:
-        """Increments the key of a legacy counter, or adds up its parts. Other commands have to wait."""
-        router = self._shards.router
-        maps = self._shards.maps
-        op = _decode(request.command)[0]
-        if op == Op.INCR:
-            router.submit(Kind.WRITE, RULE_APPLIED + request.command, rule.key, request)
-            return
-        if op not in _REPLIES:
-            request.resolve(error_line(f"TRYAGAIN {LEGACY_COUNTER}; nothing happened, try again"), None, None)
-            return
-
-        def on_values(values: list[Any]) -> None:
-            # The sum is right only if the directory had not begun to absorb the parts when they were read.
-            def on_map(encoded: Result) -> None:
-                if isinstance(encoded, bytes):
-                    maps.adopt(encoded)
-                    assert maps.current is not None
-                    if maps.current.counted_since.get(rule.key):
-                        request.resolve(_REPLIES[op](add_up(values)), None, None)
-                        return
-                request.resolve(OLD_MAP, None, None)
-
-            router.send_internal(DIRECTORY, Kind.READ, encode((Op.GET, MAP_KEY)), CallbackSlot(on_map))
-
-        names = (rule.key, *list_part_names(self._space, rule.key, rule.parts))
-        self._read(Op.MGET, [(name,) for name in names], request, on_values)
-
-    def _read(
-        self, op: int, key_args: list[KeyArgs], request: RoutedRequest, on_values: Callable[[list[Any]], None]
-    ) -> None:
-        """Reads stored names for a request, which gets the error if a shard fails."""
-
-        def on_reply(result: Any) -> None:
-            if is_error(result):
-                request.slot.resolve(result, None, None)
-            else:
-                on_values(result)
-
-        slot = CallbackSlot(on_reply)
-        MultiKeyRequest(self._shards, Kind.READ, op, key_args, slot, rule_applied=True).start()
+        parts: list[KeyArgs] = [
+            (name, split.epoch) for name in list_part_names(self._space, split.key, split.parts)
+        ]
+        MultiKeyRequest(
+            self._shards, Kind.READ, Step.PARTS, parts, CallbackSlot(on_parts), rule_applied=True
+        ).start()
 
     def _probe(self, key: bytes) -> None:
         """Asks for the key's open epoch if that is due, and forgets the counters that have no rule left.

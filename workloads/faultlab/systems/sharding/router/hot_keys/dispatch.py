@@ -1,6 +1,7 @@
 """Dispatches requests for keys that have a hot-key rule in the map."""
 
 from faultlab.runtime.host import Timer
+from faultlab.runtime.resp.encoder import error_line
 from faultlab.runtime.resp.handler import Kind
 from faultlab.systems.raft.kv.commands import is_stamped
 from faultlab.systems.sharding.directory.maps import MapCache
@@ -10,6 +11,7 @@ from faultlab.systems.sharding.router.hot_keys.cache import HotKeyCache
 from faultlab.systems.sharding.router.hot_keys.counters import SplitCounters
 from faultlab.systems.sharding.router.multi_key import RoutingContext
 from faultlab.systems.sharding.router.router import RoutedRequest, Router
+from faultlab.systems.sharding.router.rule_book import NOT_MIGRATED
 
 
 class HotKeyDispatcher:
@@ -37,7 +39,7 @@ class HotKeyDispatcher:
         book = self._router.rule_book
         rule = book.find_relocating_rule(key)
         if isinstance(rule, SubSharded):
-            self._counters.handle_legacy(rule, request)
+            request.resolve(error_line(f"TRYAGAIN {NOT_MIGRATED}; nothing happened, try again"), None, None)
         elif rule is not None and rule.pending:
             request.resolve(scattering.PENDING, None, None)
         elif rule is not None:

@@ -20,7 +20,7 @@ from faultlab.systems.sharding.router.covering import encode_covered_read
 from faultlab.systems.sharding.router.failures import Failure, format_read_failure
 from faultlab.systems.sharding.router.multi_key import describe_group
 from faultlab.systems.sharding.router.router import TIMEOUT_S, Router
-from faultlab.systems.sharding.router.rule_book import LEGACY_COUNTER
+from faultlab.systems.sharding.router.rule_book import NOT_MIGRATED
 from faultlab.systems.sharding.store.shard_store import ELSEWHERE
 
 _RETRY_S = 0.01
@@ -104,8 +104,8 @@ class ShardScan:
         """Queries the groups of the latest map that have not replied yet, or delivers the result if all have.
         Retries later if no group is known to own any of the region, or parts of counters could pass for keys.
         """
-        if self._router.rule_book.legacy_counters:
-            self._retry_later(LEGACY_COUNTER)
+        if self._router.rule_book.unmigrated:
+            self._retry_later(NOT_MIGRATED)
             return
         if not self._owned_ranges.find_owners_within(self._region):
             self._retry_later(explain_unavailable(self._maps, None))
