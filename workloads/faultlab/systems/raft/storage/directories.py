@@ -21,9 +21,6 @@ SEGMENT_SUFFIX = ".wal"
 SNAPSHOT_SUFFIX = ".snap"
 UNFINISHED_SUFFIX = ".new"
 
-OLD_LOG = Path("wal") / "00000001.log"
-"""The single log of format 1, directly in the data directory."""
-
 
 def segment_name(number: int) -> str:
     """Returns the file name of a segment."""

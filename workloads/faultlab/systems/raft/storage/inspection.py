@@ -16,7 +16,7 @@ from faultlab.systems.raft.core.configuration import Configuration, NodeId, deco
 from faultlab.systems.raft.core.messages import Entry, EntryKind, HardState, SnapshotMeta
 
 from ..errors import MalformedMessage
-from .directories import OLD_LOG, list_segments, list_snapshots
+from .directories import list_segments, list_snapshots
 from .errors import DamagedLog, ForeignLog
 from .recovery import Group, LogReader, Replay, Segment, read_segment_start
 from .snapshots import read_meta, verify
@@ -134,8 +134,6 @@ def find_member_directories(files: FileSystem, directory: Path) -> list[Path]:
     found = [directory / name for name in names if _contains_log(files, directory / name)]
     if found:
         return found
-    if files.exists(directory / OLD_LOG):
-        raise NoLogFound(f"{directory / OLD_LOG} is a log of format 1, which this version does not read")
     contents = "it is empty"
     if names:
         contents = f"it holds {', '.join(names[:5])}{', ...' if len(names) > 5 else ''}"

@@ -13,14 +13,13 @@ from faultlab.systems.raft.core.messages import Entry, HardState, NodeId, Snapsh
 from ..rules import Rule
 from .directories import (
     LOCK,
-    OLD_LOG,
     SNAPSHOTS,
     WAL,
     list_segments,
     list_snapshots,
     remove_unfinished,
 )
-from .errors import DamagedLog, DirectoryInUse, DirectoryUnusable, ForeignLog
+from .errors import DamagedLog, DirectoryInUse, DirectoryUnusable
 from .groups import FORMAT, Owner, WritePosition, pad_to_sectors
 from .log_writer import StorageSettings, create_segment, plan_segment
 from .recovery import LogReader, Replay, Segment, check_owner, read_snapshots
@@ -62,12 +61,6 @@ def lock_directory(files: FileSystem, data_dir: Path, member: NodeId) -> Lock:
     except OSError as error:
         raise _make_unusable_error(data_dir, error) from error
     try:
-        if files.exists(data_dir / OLD_LOG):
-            raise ForeignLog(
-                f"{data_dir / OLD_LOG} is a log of format 1, which this version does not read; this is format"
-                f" {FORMAT}. Run the version that wrote it, or give this member an empty data directory in a"
-                " new cluster"
-            )
         for folder in (WAL, SNAPSHOTS):
             files.make_directories(data_dir / member / folder)
     except OSError as error:

@@ -266,11 +266,15 @@ class Replay:
 
 def check_owner(path: Path, found: Owner, cluster: str, member: NodeId) -> None:
     """Raises ForeignLog unless `found` names this cluster, member and format."""
-    if (found.format, found.cluster, found.member) != (FORMAT, cluster, member):
+    if found.format != FORMAT:
         raise ForeignLog(
-            f"{path} is of member {found.member!r} of cluster {found.cluster!r} in format {found.format};"
-            f" this is {member!r} of {cluster!r} in format {FORMAT}. Give each member a data directory of its"
-            " own"
+            f"{path} is a log of format {found.format}, and this version reads only format {FORMAT}. Run the"
+            " version that wrote it"
+        )
+    if (found.cluster, found.member) != (cluster, member):
+        raise ForeignLog(
+            f"{path} is of member {found.member!r} of cluster {found.cluster!r}; this is {member!r} of"
+            f" {cluster!r}. Give each member a data directory of its own"
         )
 
 

@@ -329,11 +329,14 @@ def test_another_members_log_is_refused(place: tuple[FileSystem, Path]) -> None:
         open_(place, "demo-1")
 
 
-def test_a_log_of_the_old_format_is_refused_and_not_passed_over(tmp_path: Path) -> None:
-    (tmp_path / "wal").mkdir()
-    (tmp_path / "wal" / "00000001.log").write_bytes(b"FLR1")
-    with pytest.raises(ForeignLog, match="format 1"):
-        open_((RealFiles(), tmp_path))
+def test_a_log_of_an_unknown_format_is_refused(
+    place: tuple[FileSystem, Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    storage, _ = open_(place)
+    storage.close()
+    monkeypatch.setattr("faultlab.systems.raft.storage.recovery.FORMAT", 1)
+    with pytest.raises(ForeignLog, match="a log of format 2"):
+        open_(place)
 
 
 def test_snapshots_without_a_log_are_refused(place: tuple[FileSystem, Path]) -> None:
