@@ -10,8 +10,10 @@ from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.contract.run import SIMULATION, Verdict
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.network import NetworkOptions
+from faultlab.sim.loop import MS
 from faultlab.sim.streams import RandomStreams
-from faultlab.systems.raft.rules import Rule, parse_rule
+from faultlab.systems.raft.rules import parse_rule
+from faultlab.systems.raft.settings import make_core_config
 from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
 from faultlab.systems.raft.simulation.supervisor import Supervisor
@@ -64,8 +66,6 @@ from faultlab_operator.systems.raft.resource import RaftCluster
 
 MAX_LOG_BYTES = 2 * 1024 * 1024
 """Simulated disks live in memory, so members compact their logs sooner than real ones."""
-_TICKS_PER_HEARTBEAT = 5
-"""Matches the setting of a real Raft member."""
 
 
 class SimulatedEnvironment:
@@ -80,8 +80,10 @@ class SimulatedEnvironment:
         self.directory = directory
         self.seed = seed
         self.recorder = recorder
+        cluster = get_simulated_cluster(scenario)
+        config = build_raft_config(cluster, build_initial_membership(cluster, cluster.spec.replicas))
         self.sim = RaftSimulation(
-            RandomStreams(seed), _build_options(scenario), _get_broken_rule(scenario), keep_events=True
+            RandomStreams(seed), _build_options(config), parse_rule(config.break_rule), keep_events=True
         )
         self._clock = MachineClock(self.sim.loop, 1.0, 0, 0)
         for machine in self.sim.machines.values():
@@ -304,42 +306,23 @@ def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
     return RaftCluster.parse(build_system_manifest(scenario, scenario.spec.systems[0]))
 
 
-def _build_raft_config(scenario: Scenario) -> RaftConfig:
-    """Builds the configuration that each member would read on a cluster."""
-    cluster = get_simulated_cluster(scenario)
-    return build_raft_config(cluster, build_initial_membership(cluster, cluster.spec.replicas))
-
-
-def _build_options(scenario: Scenario) -> Options:
-    """Returns the simulator's options for the scenario's Raft cluster, with a fixed network and disk."""
-    config = _build_raft_config(scenario)
-    tick_ns = config.heartbeat_interval_ms * 1_000_000 // _TICKS_PER_HEARTBEAT
-    election_ns = config.election_timeout_ms * 1_000_000
+def _build_options(config: RaftConfig) -> Options:
+    """Returns the simulator's options for a real member's configuration, with a fixed network and disk."""
+    config = msgspec.structs.replace(config, snapshot_log_bytes=min(config.snapshot_log_bytes, MAX_LOG_BYTES))
+    core = make_core_config(config, config.members[0].name)
     return Options(
+        **config.get_settings(),
         members=len(config.members),
         prefix=f"{config.cluster}-",
         spares=0,
-        election_ns=election_ns,
-        election_ticks=max(_TICKS_PER_HEARTBEAT + 1, round(election_ns / tick_ns)),
-        heartbeat_ticks=_TICKS_PER_HEARTBEAT,
-        pre_vote=config.pre_vote,
-        check_quorum=config.check_quorum,
-        reads=config.reads,
-        forward=config.on_follower == "forward",
-        priorities=config.priorities,
-        max_clock_drift_percent=config.max_clock_drift_percent,
+        election_ns=config.election_timeout_ms * MS,
+        election_ticks=core.election_ticks,
+        heartbeat_ticks=core.heartbeat_ticks,
         drift=0.0,
-        snapshot_log_bytes=min(config.snapshot_log_bytes, MAX_LOG_BYTES),
-        snapshot_chunk_bytes=256 * 1024,
-        max_inflight_messages=64,
-        max_entries_bytes_per_message=512 * 1024,
-        max_uncommitted_bytes=config.max_uncommitted_bytes,
-        max_committed_per_ready=4096,
+        snapshot_chunk_bytes=core.snapshot_chunk_bytes,
+        max_inflight_messages=core.max_inflight_messages,
+        max_entries_bytes_per_message=core.max_entries_bytes_per_message,
+        max_committed_per_ready=core.max_committed_per_ready,
         network=NetworkOptions(delay_ns=200_000),
         disk=DiskOptions(latency_ns=500_000, segment_bytes=MAX_LOG_BYTES // 8),
     )
-
-
-def _get_broken_rule(scenario: Scenario) -> Rule | None:
-    """Returns the Raft rule that the scenario's cluster breaks on purpose, or None."""
-    return parse_rule(_build_raft_config(scenario).break_rule)

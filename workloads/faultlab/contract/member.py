@@ -22,8 +22,7 @@ EXIT_DATA = 65
 Starting it again does not help: it has to be replaced (`POST /membership` with `replace`)."""
 
 MEMORY_LIMIT_VARIABLE = "FAULTLAB_MEMORY_LIMIT"
-"""The environment variable with a store's memory limit in bytes. Unlike a field of the configuration, it does
-not keep older images from starting."""
+"""The environment variable with a store's memory limit in bytes."""
 
 EXPIRED_HEADER = "X-Faultlab-Expired"
 """On `/events`: the highest id of the events that were delivered long ago, and have been dropped since."""
@@ -48,7 +47,59 @@ class PeerAddress(msgspec.Struct, frozen=True, rename="camel"):
         msgspec.structs.force_setattr(self, "host", strip_host_brackets(self.host))
 
 
-class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+class RaftSettings(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The settings of a RaftCluster that reach the protocol unchanged.
+
+    The members' `RaftConfig`, the core's `CoreConfig` and the simulator's `Options` all inherit these fields.
+    The two timers are not among them, because each of the three has its own unit of time.
+    """
+
+    reads: ReadMode = "linearizable"
+    """`linearizable`: the leader asks a majority first (ReadIndex). `lease`: it answers at once while its
+    lease lasts, which needs clocks that drift by less than `max_clock_drift_percent`. `follower`: any
+    member answers, after asking the leader how far it must have applied. `stale`: any member, at once."""
+    on_follower: Literal["forward", "redirect"] = "forward"
+    pre_vote: bool = True
+    """Ask whether an election could be won before raising the term for it (thesis, 9.6)."""
+    check_quorum: bool = True
+    """A leader that has not heard from a majority for an election timeout steps down (thesis, 6.2)."""
+    max_clock_drift_percent: int = 10
+    """How much faster one member's clock may run than another's; shortens the leases of `reads: lease`."""
+    priorities: dict[str, int] = {}
+    """The members' priorities by name.
+
+    A leader hands over to a member of higher priority that has caught up, and members of lower priority
+    campaign later. The default is 0.
+    """
+    snapshot_log_bytes: int = 64 * 1024 * 1024
+    """The log growth that triggers a snapshot and log compaction."""
+    max_uncommitted_bytes: int = 64 * 1024 * 1024
+    """The limit on uncommitted entries, each counted as its payload plus ENTRY_OVERHEAD_BYTES (core/log.py).
+    Further writes are refused with -BUSY. One batch is always accepted when nothing is pending."""
+
+    def get_settings(self) -> dict[str, Any]:
+        """Returns the fields of this base class, as keyword arguments for any of its subclasses."""
+        return {name: getattr(self, name) for name in RaftSettings.__struct_fields__}
+
+    def check_settings(self) -> None:
+        """Raises ValueError for an invalid drift or size, or for lease reads without `check_quorum`."""
+        if not 0 <= self.max_clock_drift_percent < 100:
+            raise ValueError(
+                f"maxClockDriftPercent is {self.max_clock_drift_percent}; it must be from 0 to 99"
+            )
+        if self.reads == "lease" and not self.check_quorum:
+            raise ValueError(
+                "reads: lease needs checkQuorum: without it a leader cut off would keep its lease"
+            )
+        for name, value in (
+            ("snapshotLogBytes", self.snapshot_log_bytes),
+            ("maxUncommittedBytes", self.max_uncommitted_bytes),
+        ):
+            if value < 1:
+                raise ValueError(f"{name} is {value}; it must be at least 1")
+
+
+class RaftConfig(RaftSettings, frozen=True, rename="camel", forbid_unknown_fields=True):
     """The settings of one Raft cluster, as `faultlab-node raft --config FILE` reads them."""
 
     cluster: str
@@ -63,24 +114,6 @@ class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     election_timeout_ms: int = 500
     """A follower waits between this and twice this, at random, before it campaigns."""
     heartbeat_interval_ms: int = 50
-    reads: ReadMode = "linearizable"
-    """`linearizable`: the leader asks a majority first (ReadIndex). `lease`: it answers at once while its
-    lease lasts, which needs clocks that drift by less than `max_clock_drift_percent`. `follower`: any
-    member answers, after asking the leader how far it must have applied. `stale`: any member, at once."""
-    on_follower: Literal["forward", "redirect"] = "forward"
-    pre_vote: bool = True
-    check_quorum: bool = True
-    max_clock_drift_percent: int = 10
-    """How much faster one member's clock may run than another's; shortens the leases of `reads: lease`."""
-    priorities: dict[str, int] = {}
-    """The members' priorities by name.
-
-    A leader hands over to a member of higher priority that has caught up. The default is 0.
-    """
-    snapshot_log_bytes: int = 64 * 1024 * 1024
-    """The log growth that triggers a snapshot and log compaction."""
-    max_uncommitted_bytes: int = 64 * 1024 * 1024
-    """The limit on uncommitted writes; further ones are refused with -BUSY."""
     peer_key_file: str | None = None
     """The key that authenticates peers and admin POST requests; None disables authentication."""
     client_auth_file: str | None = None
@@ -89,8 +122,8 @@ class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """Tests of the lab only: a guard that is switched off, one of raft/rules.py."""
     seed: int | None = None
     """Seeds the election jitter; None draws one from the system and logs it."""
-    logical_clocks: bool | msgspec.UnsetType = msgspec.UNSET
-    """Whether messages and events carry logical clocks. Omitted when unset, for older images."""
+    logical_clocks: bool = False
+    """Whether messages and events carry logical clocks."""
 
 
 class PeerProgress(msgspec.Struct, frozen=True, rename="camel"):
@@ -320,7 +353,7 @@ class MemberEvent(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
     index: int | None = None
     digest: str | None = None
     detail: str | None = None
-    """Free text, or what programs of earlier releases read. Programs read `facts`."""
+    """Free text. Programs read `facts`."""
     message: str = ""
     """A self-contained one-line description, written by the member."""
     weight: Weight = "news"

@@ -34,6 +34,10 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, rename="camel", forbid_unk
     hash: str = ""
     """The run's hash when the case was saved."""
 
+    @staticmethod
+    def upgrade(document: dict[str, Any]) -> None:
+        """Brings a saved case into today's form, in place."""
+
     def simulate(self, trace: Trace | None) -> SimulationOutcome:
         """Runs the case. `trace` is called with every event."""
         raise NotImplementedError
@@ -53,7 +57,9 @@ CaseT = TypeVar("CaseT", bound=Case)
 def read_case(path: Path, kind: type[CaseT]) -> CaseT:
     """Reads a saved case. Raises ValueError if the file is malformed, or OSError."""
     try:
-        return msgspec.json.decode(path.read_bytes(), type=kind)
+        document = msgspec.json.decode(path.read_bytes(), type=dict[str, Any])
+        kind.upgrade(document)
+        return msgspec.convert(document, kind)
     except msgspec.DecodeError as error:
         raise ValueError(f"{path} is not a simulator case: {error}") from error
     except RecursionError as error:

@@ -91,7 +91,7 @@ class RaftStage(Stage):
             pre_vote=settings.pre_vote,
             check_quorum=settings.check_quorum,
             reads=settings.reads,
-            forward=False,
+            on_follower="redirect",
             snapshot_log_bytes=UNREACHED_BYTES,
             network=self.network_options,
             disk=DiskOptions(latency_ns=ms_to_ns(experiment.disk_ms), segment_bytes=1 << 20),

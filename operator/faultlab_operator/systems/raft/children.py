@@ -4,10 +4,7 @@ import math
 from dataclasses import dataclass
 from typing import Final, Literal
 
-import msgspec
-
 from faultlab.contract.member import PeerAddress, RaftConfig
-from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.children.common import (
     Object,
     build_child_labels,
@@ -37,13 +34,6 @@ timeout."""
 CLIENTS_FOLDER: Final = "/etc/faultlab/clients"
 USERS_KEY: Final = "users.json"
 """The key in the Secret that `clientAuth` names."""
-DEFAULT_LOG_BYTES: Final = 64 * 2**20
-VOLUME_TO_LOG_RATIO: Final = 8
-"""The volume must be this many times the log's growth between two snapshots.
-
-If snapshots are late, the log grows to four times that before writes are refused. The other half of the
-volume is for two stored snapshots and an incoming one.
-"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,34 +80,17 @@ def build_raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfi
     """Converts a RaftCluster's spec and membership to the settings file that all of its members read."""
     spec = cluster.spec
     return RaftConfig(
+        **spec.build_settings().get_settings(),
         cluster=cluster.metadata.name,
         members=membership.members,
         initial_state=membership.initial_state,
         election_timeout_ms=round(spec.election_timeout.ms),
         heartbeat_interval_ms=round(spec.heartbeat_interval.ms),
-        reads=spec.reads,
-        max_clock_drift_percent=spec.max_clock_drift_percent,
-        on_follower=spec.on_follower,
-        pre_vote=spec.pre_vote,
-        check_quorum=spec.check_quorum,
-        priorities=spec.leader_priority,
-        snapshot_log_bytes=compute_snapshot_log_bytes(cluster),
-        max_uncommitted_bytes=int(parse_quantity(spec.max_uncommitted)),
         peer_key_file=PEER_KEY_FILE,
         client_auth_file=f"{CLIENTS_FOLDER}/{USERS_KEY}" if spec.client_auth is not None else None,
         break_rule=spec.testing.break_rule if spec.testing is not None else None,
-        logical_clocks=spec.logical_clocks or msgspec.UNSET,
+        logical_clocks=bool(spec.logical_clocks),
     )
-
-
-def compute_snapshot_log_bytes(cluster: RaftCluster) -> int:
-    """Returns the log size that triggers a snapshot: the spec's, or else the default, capped to fit the
-    volume.
-    """
-    log_size = cluster.spec.snapshot.log_size
-    if log_size is not None:
-        return int(parse_quantity(log_size))
-    return min(DEFAULT_LOG_BYTES, int(parse_quantity(cluster.spec.storage.size)) // VOLUME_TO_LOG_RATIO)
 
 
 def build_raft_labels(cluster: RaftCluster) -> dict[str, str]:

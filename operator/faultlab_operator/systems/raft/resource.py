@@ -1,9 +1,11 @@
 """RaftCluster: a replicated key-value store under Raft, one pod a member."""
 
-from typing import Annotated, ClassVar, Literal
+from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
+from faultlab.contract.member import RaftSettings
+from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.resources.base import (
     AGE,
     NO_LOAD_SUFFIX_RULE,
@@ -19,6 +21,14 @@ from faultlab_operator.resources.containers import Image, Resources, SecretName
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.resources.group import LogicalClocks
 from faultlab_operator.resources.quantity import Quantity
+
+DEFAULT_LOG_BYTES: Final = 64 * 2**20
+VOLUME_TO_LOG_RATIO: Final = 8
+"""The volume must be this many times the log's growth between two snapshots.
+
+If snapshots are late, the log grows to four times that before writes are refused. The other half of the
+volume is for two stored snapshots and an incoming one.
+"""
 
 
 def _cel_are_durations(*names: str) -> str:
@@ -156,7 +166,6 @@ class RaftClusterSpec(Model):
         Rule(
             "self.storage == oldSelf.storage",
             "storage cannot be changed: delete this RaftCluster and create it again with the new storage",
-            transition=True,
         ),
         Rule(
             f"!({_cel_are_durations('heartbeatInterval', 'electionTimeout')}) || "
@@ -183,6 +192,25 @@ class RaftClusterSpec(Model):
             "to 8: write for example leaderPriority: {demo-0: 10}",
         ),
     )
+
+    def build_settings(self) -> RaftSettings:
+        """Returns the fields that reach the protocol, in pods and in the simulation."""
+        return RaftSettings(
+            reads=self.reads,
+            max_clock_drift_percent=self.max_clock_drift_percent,
+            on_follower=self.on_follower,
+            pre_vote=self.pre_vote,
+            check_quorum=self.check_quorum,
+            priorities=self.leader_priority,
+            snapshot_log_bytes=self.compute_snapshot_log_bytes(),
+            max_uncommitted_bytes=int(parse_quantity(self.max_uncommitted)),
+        )
+
+    def compute_snapshot_log_bytes(self) -> int:
+        """Returns the log size that triggers a snapshot. The default is capped to fit the volume."""
+        if self.snapshot.log_size is not None:
+            return int(parse_quantity(self.snapshot.log_size))
+        return min(DEFAULT_LOG_BYTES, int(parse_quantity(self.storage.size)) // VOLUME_TO_LOG_RATIO)
 
 
 class MemberStatus(Model):

@@ -4,8 +4,7 @@ from typing import Final
 
 from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.resources.containers import Resources
-from faultlab_operator.systems.raft.children import VOLUME_TO_LOG_RATIO, compute_snapshot_log_bytes
-from faultlab_operator.systems.raft.resource import RaftCluster
+from faultlab_operator.systems.raft.resource import VOLUME_TO_LOG_RATIO, RaftCluster
 
 MIN_MEMORY_BYTES: Final = 32 * 2**20
 MIN_STORAGE_BYTES: Final = 8 * 2**20
@@ -28,7 +27,7 @@ def find_spec_problem(cluster: RaftCluster) -> str | None:
 def _find_log_size_problem(cluster: RaftCluster) -> str | None:
     """Returns why `snapshot.logSize` is too small or too large, or `maxUncommitted` too small; else None."""
     spec = cluster.spec
-    log_bytes = compute_snapshot_log_bytes(cluster)
+    log_bytes = spec.compute_snapshot_log_bytes()
     if log_bytes < MIN_LOG_BYTES:
         return (
             f"snapshot.logSize: {spec.snapshot.log_size} would make members take snapshots constantly: "

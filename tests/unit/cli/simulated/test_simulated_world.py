@@ -6,20 +6,26 @@ import shutil
 import signal
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import msgspec
 import pytest
+import yaml
 from rich.console import Console
 
+from faultlab.systems.raft.settings import make_core_config
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import main
 from faultlab_cli.runs.judging import judge_folder
 from faultlab_cli.runs.scenario_file import load_scenario
 from faultlab_cli.simulated.run import simulate_scenario
-from faultlab_cli.simulated.world import SimulatedEnvironment
+from faultlab_cli.simulated.world import SimulatedEnvironment, get_simulated_cluster
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.judge_run import judge_directory
+from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.systems.raft.children import build_initial_membership, build_raft_config
 
 from tests.support.sentences import assert_mentions
 
@@ -361,3 +367,30 @@ def test_a_second_fault_hits_the_former_leader_that_the_first_cut_off(tmp_path: 
     first, second = judge_directory(next((tmp_path / "out").rglob("run.json")).parent).faults
     assert len(first.cut_off) == 1
     assert second.cut_off == first.cut_off
+
+
+def test_every_setting_of_the_spec_reaches_the_core_in_pods_and_in_the_simulation(tmp_path: Path) -> None:
+    spec = {
+        "reads": "follower",
+        "onFollower": "redirect",
+        "preVote": False,
+        "checkQuorum": False,
+        "maxClockDriftPercent": 20,
+        "leaderPriority": {"demo-1": 5},
+        "snapshot": {"logSize": "1Mi"},
+        "maxUncommitted": "16Mi",
+        "electionTimeout": "730ms",
+    }
+    document = yaml.safe_load(_file(tmp_path).read_text())
+    document["spec"]["systems"][0]["spec"] = spec
+    scenario = Scenario.parse(document | {"metadata": {"name": "short", "namespace": "lab"}})
+    cluster = get_simulated_cluster(scenario)
+    in_pod = make_core_config(build_raft_config(cluster, build_initial_membership(cluster, 3)), "demo-0")
+    with closing(Recorder(tmp_path)) as recorder:
+        simulation = SimulatedEnvironment(scenario, recorder, tmp_path, 1).sim
+        simulation.start("demo-0")
+    simulated = simulation.list_processes()[0].node.core._state.config
+
+    assert simulated.get_settings() == in_pod.get_settings() == cluster.spec.build_settings().get_settings()
+    assert (simulated.pre_vote, simulated.max_uncommitted_bytes) == (False, 16 * 2**20)
+    assert simulated.election_ticks == in_pod.election_ticks == 73

@@ -201,6 +201,16 @@ def test_nonsense_is_refused_in_a_line(arguments: list[str], complaint: str) -> 
     assert complaint in done.stderr
 
 
+def test_a_case_with_its_options_in_snake_case_keeps_every_option(tmp_path: Path) -> None:
+    case = draw_case(3)
+    options = msgspec.structs.replace(case.options, pre_vote=False, on_follower="redirect")
+    saved = {name: value for name, value in msgspec.structs.asdict(options).items() if name != "on_follower"}
+    path = tmp_path / CASE_FILE
+    path.write_bytes(msgspec.json.encode({"seed": 3, "options": saved | {"forward": False}, "plan": []}))
+
+    assert read_case(path, RaftCase).options == options
+
+
 def test_a_file_that_is_no_case_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "case.json"
     path.write_text('{"seed": "x"}')

@@ -48,16 +48,17 @@ def check_config(config: RaftConfig, member: str) -> PeerAddress:
             )
     try:
         check_addresses(config.members)
+        config.check_settings()
     except ValueError as error:
         raise ConfigError(str(error)) from error
-    _check_numbers(config)
+    _check_timers(config)
     if config.break_rule is not None and config.break_rule not in RULES:
         raise ConfigError(f"breakRule is {config.break_rule!r}; it must be one of {', '.join(RULES)}")
     return config.members[names.index(member)]
 
 
-def _check_numbers(config: RaftConfig) -> None:
-    """Raises ConfigError for an invalid interval, drift or size, or lease reads without checkQuorum."""
+def _check_timers(config: RaftConfig) -> None:
+    """Raises ConfigError for an invalid heartbeat interval or election timeout."""
     if config.heartbeat_interval_ms < 1:
         raise ConfigError(f"heartbeatIntervalMs is {config.heartbeat_interval_ms}; it must be at least 1")
     if config.election_timeout_ms < 2 * config.heartbeat_interval_ms:
@@ -65,18 +66,6 @@ def _check_numbers(config: RaftConfig) -> None:
             f"electionTimeoutMs is {config.election_timeout_ms}; it must be at least twice"
             f" heartbeatIntervalMs ({config.heartbeat_interval_ms})"
         )
-    if not 0 <= config.max_clock_drift_percent < 100:
-        raise ConfigError(
-            f"maxClockDriftPercent is {config.max_clock_drift_percent}; it must be from 0 to 99"
-        )
-    if config.reads == "lease" and not config.check_quorum:
-        raise ConfigError("reads: lease needs checkQuorum: without it a leader cut off would keep its lease")
-    for name, value in (
-        ("snapshotLogBytes", config.snapshot_log_bytes),
-        ("maxUncommittedBytes", config.max_uncommitted_bytes),
-    ):
-        if value < 1:
-            raise ConfigError(f"{name} is {value}; it must be at least 1")
 
 
 def tick_s(config: RaftConfig) -> float:
@@ -88,17 +77,12 @@ def make_core_config(config: RaftConfig, member_id: NodeId) -> CoreConfig:
     """Returns the Raft core's settings for one member, with durations converted to ticks."""
     tick = tick_s(config)
     return CoreConfig(
+        **config.get_settings(),
         id=member_id,
         election_ticks=max(TICKS_PER_HEARTBEAT + 1, round(config.election_timeout_ms / 1000 / tick)),
         heartbeat_ticks=TICKS_PER_HEARTBEAT,
-        pre_vote=config.pre_vote,
-        check_quorum=config.check_quorum,
         votes_unconfigured=False,
-        lease=config.reads == "lease",
         tick_ns=round(tick * 1e9),
-        max_clock_drift_percent=config.max_clock_drift_percent,
-        priorities=config.priorities,
-        max_uncommitted_bytes=config.max_uncommitted_bytes,
         log_version=LOG_VERSION,
         break_rule=parse_rule(config.break_rule),
     )

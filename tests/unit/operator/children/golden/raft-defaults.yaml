@@ -52,6 +52,11 @@ data:
       "initialState": "new",
       "electionTimeoutMs": 500,
       "heartbeatIntervalMs": 50,
+      "peerKeyFile": "/etc/faultlab/peers/key",
+      "clientAuthFile": null,
+      "breakRule": null,
+      "seed": null,
+      "logicalClocks": false,
       "reads": "linearizable",
       "onFollower": "forward",
       "preVote": true,
@@ -59,11 +64,7 @@ data:
       "maxClockDriftPercent": 10,
       "priorities": {},
       "snapshotLogBytes": 33554432,
-      "maxUncommittedBytes": 67108864,
-      "peerKeyFile": "/etc/faultlab/peers/key",
-      "clientAuthFile": null,
-      "breakRule": null,
-      "seed": null
+      "maxUncommittedBytes": 67108864
     }
 ---
 apiVersion: v1
@@ -152,7 +153,7 @@ spec:
         faultlab.dev/system-kind: RaftCluster
         faultlab.dev/system-name: demo
       annotations:
-        faultlab.dev/config-hash: ee37677727799409
+        faultlab.dev/config-hash: eed0e8659da7fad1
     spec:
       terminationGracePeriodSeconds: 5
       automountServiceAccountToken: false

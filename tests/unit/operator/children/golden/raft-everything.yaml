@@ -68,6 +68,11 @@ data:
       "initialState": "new",
       "electionTimeoutMs": 1500,
       "heartbeatIntervalMs": 100,
+      "peerKeyFile": "/etc/faultlab/peers/key",
+      "clientAuthFile": "/etc/faultlab/clients/users.json",
+      "breakRule": "staleReads",
+      "seed": null,
+      "logicalClocks": false,
       "reads": "stale",
       "onFollower": "redirect",
       "preVote": false,
@@ -77,11 +82,7 @@ data:
         "demo-0": 10
       },
       "snapshotLogBytes": 100663296,
-      "maxUncommittedBytes": 16777216,
-      "peerKeyFile": "/etc/faultlab/peers/key",
-      "clientAuthFile": "/etc/faultlab/clients/users.json",
-      "breakRule": "staleReads",
-      "seed": null
+      "maxUncommittedBytes": 16777216
     }
 ---
 apiVersion: v1
@@ -170,7 +171,7 @@ spec:
         faultlab.dev/system-kind: RaftCluster
         faultlab.dev/system-name: demo
       annotations:
-        faultlab.dev/config-hash: 8585cbff09763d6d
+        faultlab.dev/config-hash: 9c631e2b162a40a1
     spec:
       terminationGracePeriodSeconds: 6
       automountServiceAccountToken: false

@@ -1,12 +1,11 @@
 """The settings of one core. Time is in ticks, whose length the host chooses."""
 
-import msgspec
-
+from faultlab.contract.member import RaftSettings
 from faultlab.systems.raft.core.messages import NodeId
 from faultlab.systems.raft.rules import Rule
 
 
-class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
+class CoreConfig(RaftSettings, frozen=True, kw_only=True):
     """The settings of one member's core. All members of a cluster have the same settings, except for `id`."""
 
     id: NodeId
@@ -14,22 +13,11 @@ class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
     """A follower campaigns after a random number of ticks in [election_ticks, 2 * election_ticks)."""
     heartbeat_ticks: int
     """Ticks between a leader's heartbeats; less than election_ticks."""
-    pre_vote: bool = True
-    """Ask whether an election could be won before raising the term for it (thesis, 9.6)."""
-    check_quorum: bool = True
-    """A leader that has not heard from a majority for election_ticks steps down (thesis, 6.2)."""
     votes_unconfigured: bool = True
     """Whether to grant votes before knowing a configuration. A host that promotes only caught-up members
     (membership.py) turns this off, so that a member that lost its data cannot help elect anybody."""
-    lease: bool = False
-    """Serve reads without a heartbeat round while no other leader can exist (thesis, 6.4.1; lease.py)."""
     tick_ns: int = 10_000_000
     """The length of a tick, which converts election_ticks into the lease duration."""
-    max_clock_drift_percent: int = 10
-    """The lease assumes that the rates of two members' monotonic clocks differ by at most this much."""
-    priorities: dict[str, int] = {}
-    """Priority by member name, 0 by default. Leaders hand over to a higher priority; lower ones campaign
-    later."""
     max_inflight_messages: int = 64
     """The limit on unacknowledged appends with entries, per follower."""
     max_inflight_bytes: int = 16 * 1024 * 1024
@@ -40,9 +28,6 @@ class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
     """The limit on unacknowledged snapshot chunks, per follower."""
     max_entries_bytes_per_message: int = 512 * 1024
     """The limit on the payload bytes of one append. A larger entry is sent alone."""
-    max_uncommitted_bytes: int = 64 * 1024 * 1024
-    """Limit on uncommitted entries, each counted as payload plus ENTRY_OVERHEAD_BYTES (log.py). Beyond it
-    `propose` raises Busy. One batch is always accepted when nothing is pending."""
     max_waiting_reads: int = 65536
     """The limit on reads that wait for confirmation. Beyond it `read_index` raises Busy."""
     max_committed_per_ready: int = 4096
@@ -59,10 +44,7 @@ class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
                 f"heartbeat_ticks {self.heartbeat_ticks} must be at least 1 and less than"
                 f" election_ticks {self.election_ticks}"
             )
-        if self.lease and not self.check_quorum:
-            raise ValueError("lease needs check_quorum: without it a leader cut off would never step down")
-        if not 0 <= self.max_clock_drift_percent < 100:
-            raise ValueError(f"max_clock_drift_percent {self.max_clock_drift_percent} must be in [0, 100)")
+        self.check_settings()
         for name in (
             "tick_ns",
             "max_inflight_messages",
@@ -70,7 +52,6 @@ class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
             "snapshot_chunk_bytes",
             "max_inflight_chunks",
             "max_entries_bytes_per_message",
-            "max_uncommitted_bytes",
             "max_waiting_reads",
             "max_committed_per_ready",
         ):

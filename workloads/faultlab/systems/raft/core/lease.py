@@ -46,7 +46,7 @@ class Lease:
         """
         self._promise_ends_ns: dict[NodeId, int] = {}
         self._end_ns = 0
-        self._disabled = not config.lease
+        self._disabled = config.reads != "lease"
 
     def record_heartbeat(self, number: int) -> None:
         """Records now as the send time of round `number`, and forgets the rounds older than a lease.

@@ -22,7 +22,7 @@ class Promise:
     def __init__(self, config: CoreConfig, stored_ns: int, clock_ns: Callable[[], int]) -> None:
         """Initialises the promise at start-up. `stored_ns` is the longest promise made before the restart."""
         self._clock_ns = clock_ns
-        self.length_ns = config.election_ticks * config.tick_ns if config.lease else 0
+        self.length_ns = config.election_ticks * config.tick_ns if config.reads == "lease" else 0
         """The duration of new promises; 0 if it makes none."""
         self.longest_ns = max(stored_ns, self.length_ns)
         """The longest promise that may still be in force, which is kept in the hard state."""

@@ -61,7 +61,12 @@ class Roles:
         leases."""
         state = self._state
         config = state.config
-        if self.leadership is None and state.leader is not None and config.pre_vote and not config.lease:
+        if (
+            self.leadership is None
+            and state.leader is not None
+            and config.pre_vote
+            and config.reads != "lease"
+        ):
             self._forget_leader(f"{state.leader} has closed its connection", None)
             self.election.campaign_early()
 

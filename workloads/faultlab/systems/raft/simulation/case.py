@@ -1,5 +1,8 @@
 """A reproducible, serializable run of the Raft simulator."""
 
+import re
+from typing import Any
+
 from faultlab.sim.action import Action
 from faultlab.sim.case import Case
 from faultlab.sim.outcome import SimulationOutcome
@@ -20,6 +23,16 @@ class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_f
     options: Options
     plan: tuple[Action, ...]
     rule: Rule | None = None
+
+    @staticmethod
+    def upgrade(document: dict[str, Any]) -> None:
+        """Upgrades the options that 0.6.0 saved: their names are in snake case, and `forward` is a switch."""
+        options = document.get("options")
+        if isinstance(options, dict) and "forward" in options:
+            options["on_follower"] = "forward" if options.pop("forward") else "redirect"
+            document["options"] = {
+                re.sub("_(.)", lambda match: match[1].upper(), name): value for name, value in options.items()
+            }
 
     def simulate(self, trace: Trace | None) -> SimulationOutcome:
         """Runs this case and returns its outcome."""

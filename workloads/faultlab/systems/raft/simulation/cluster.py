@@ -98,7 +98,7 @@ class RaftSimulation(Simulation[RaftNode]):
         machine = self.machines[name]
         if machine.process is not None:
             return True
-        config = self.make_config(name)
+        config = self._make_config()
         try:
             identity = choose_identity(machine.files, config, name)
         except IdentityRefused:
@@ -142,7 +142,7 @@ class RaftSimulation(Simulation[RaftNode]):
             machine.files,
             rng,
             machine.clock,
-            core_settings=make_core_settings(config, options, process.id, process.log_version),
+            core_settings=_make_core_settings(config, options, process.id, process.log_version),
             log_settings=StorageSettings(options.disk.segment_bytes, 0),
             make_core=InstrumentedRaft,
             make_uuid=lambda: f"{rng.getrandbits(128):032x}",
@@ -184,29 +184,21 @@ class RaftSimulation(Simulation[RaftNode]):
         """Notifies the observer that a process has ended."""
         self.observer.on_ended(name)
 
-    def make_config(self, name: str) -> RaftConfig:
+    def _make_config(self) -> RaftConfig:
         """Returns the configuration with which a process starts now, which is the same for every machine.
 
         A new cluster lists only its first members, and an existing one also the spares.
         """
-        del name
         options = self.options
         members = options.machines if not self.new_cluster else options.names
         return RaftConfig(
+            **options.get_settings(),
             cluster=CLUSTER,
             members=tuple(PeerAddress(other, other, id=self.ids.get(other)) for other in members),
             data_dir=str(DATA_DIR),
             initial_state="new" if self.new_cluster else "existing",
             election_timeout_ms=max(1, options.election_ns // MS),
             heartbeat_interval_ms=max(1, options.tick_ns * options.heartbeat_ticks // MS),
-            reads=options.reads,
-            on_follower="forward" if options.forward else "redirect",
-            pre_vote=options.pre_vote,
-            check_quorum=options.check_quorum,
-            max_clock_drift_percent=options.max_clock_drift_percent,
-            priorities=options.priorities,
-            snapshot_log_bytes=options.snapshot_log_bytes,
-            max_uncommitted_bytes=options.max_uncommitted_bytes,
             break_rule=self.break_rule,
         )
 
@@ -298,9 +290,7 @@ class RaftSimulation(Simulation[RaftNode]):
         self.on_lost_data(name, member_id)
 
 
-def make_core_settings(
-    config: RaftConfig, options: Options, member_id: str, log_version: int = LOG_VERSION
-) -> CoreConfig:
+def _make_core_settings(config: RaftConfig, options: Options, member_id: str, log_version: int) -> CoreConfig:
     """Returns a real member's core settings, with the run's tick length and limits small enough to reach."""
     return msgspec.structs.replace(
         make_core_config(config, member_id),

@@ -9,7 +9,7 @@ from typing import Literal
 
 import msgspec
 
-from faultlab.contract.member import ReadMode
+from faultlab.contract.member import RaftSettings, ReadMode
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.loop import MS
 
@@ -71,7 +71,7 @@ class ClientOptions(msgspec.Struct, frozen=True, kw_only=True):
     """The share of operations that are transactions; each also writes an expiring key."""
 
 
-class Options(msgspec.Struct, frozen=True, kw_only=True):
+class Options(RaftSettings, frozen=True, kw_only=True, rename="camel"):
     """Everything that makes one run differ from another, besides its plan of faults."""
 
     members: int = 5
@@ -83,18 +83,12 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """The election timeout. A follower campaigns after one to two times this duration."""
     election_ticks: int = 10
     heartbeat_ticks: int = 2
-    pre_vote: bool = True
-    check_quorum: bool = True
-    reads: ReadMode = "linearizable"
-    forward: bool = True
-    """Whether followers forward requests. Otherwise they redirect clients to the leader."""
-    priorities: dict[str, int] = {}
-    max_clock_drift_percent: int = 10
     drift: float = 0.02
     """Clocks run faster or slower by up to this share."""
     turn_ns: int = 0
     """How long a member collects input before it processes it; 0 means immediately."""
     snapshot_log_bytes: int = 8 * 1024
+    """This and the following limits are small enough for a short run to reach them."""
     snapshot_chunk_bytes: int = 512
     max_inflight_messages: int = 16
     max_entries_bytes_per_message: int = 4 * 1024
@@ -110,7 +104,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """The length of the phase in which faults start."""
     recovery_ns: int = 6_000 * MS
     """How long the cluster may take to make progress after the faults."""
-    faults: dict[FaultKind, float] = {}
+    faults: dict[FaultKind, float] = msgspec.field(default_factory=dict)
     """The expected number of faults of each kind per run."""
 
     @property
@@ -192,7 +186,7 @@ def draw_options(rng: Random, transactions: Random) -> Options:
         check_quorum=check_quorum,
         reads=reads,
         # Leases are tested best when clients stay with the leader that they know.
-        forward=rng.random() < (0.2 if reads == "lease" else 0.6),
+        on_follower="forward" if rng.random() < (0.2 if reads == "lease" else 0.6) else "redirect",
         priorities={f"m{rng.randrange(members)}": 1} if rng.random() < 0.2 else {},
         drift=rng.choice((0.0, 0.01, 0.045)),
         turn_ns=turn_ns,

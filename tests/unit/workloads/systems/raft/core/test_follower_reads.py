@@ -22,7 +22,7 @@ from tests.unit.workloads.systems.raft.core.single import (
     sync,
 )
 
-LEASE = {"lease": True, "check_quorum": True, "pre_vote": True}
+LEASE = {"reads": "lease", "check_quorum": True, "pre_vote": True}
 PROMISE_NS = ELECTION_TICKS * TICK_NS
 
 

@@ -205,7 +205,7 @@ def test_no_message_of_a_listed_peer_breaks_a_core(data: st.DataObject) -> None:
         data.draw,
         pre_vote=data.draw(switches),
         check_quorum=check_quorum,
-        lease=check_quorum and data.draw(switches),
+        reads="lease" if check_quorum and data.draw(switches) else "linearizable",
     )
     if data.draw(switches):
         host.lead()

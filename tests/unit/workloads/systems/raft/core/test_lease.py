@@ -26,7 +26,7 @@ from tests.unit.workloads.systems.raft.core.single import (
     vote_request,
 )
 
-LEASE = {"lease": True, "check_quorum": True, "pre_vote": True}
+LEASE = {"reads": "lease", "check_quorum": True, "pre_vote": True}
 PROMISE_NS = ELECTION_TICKS * TICK_NS
 
 
@@ -95,7 +95,7 @@ def test_6_4_1_lease_forever_does_not_end() -> None:
 
 
 def test_6_4_1_without_the_setting_there_is_no_lease() -> None:
-    raft, _ = leader(lease=False)
+    raft, _ = leader(reads="linearizable")
     beat(raft, "b", "c")
     assert not raft.has_valid_lease()
 
@@ -140,7 +140,7 @@ def test_6_4_1_a_transfer_that_asked_nobody_yet_leaves_the_lease() -> None:
 
 
 def test_6_4_1_a_leader_by_itself_has_its_lease() -> None:
-    cluster = Cluster(1, lease=True)
+    cluster = Cluster(1, reads="lease")
     alone = cluster.elect()
     cluster.run(100)
     assert alone.raft.has_valid_lease()
@@ -330,7 +330,7 @@ def test_a_member_whose_clock_has_not_moved_does_not_campaign() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_reads_by_lease_are_never_stale_through_leaders_cut_off_and_crashed(seed: int) -> None:
-    cluster = Cluster(5, seed, lease=True, delay_ms=(0.5, 20))
+    cluster = Cluster(5, seed, reads="lease", delay_ms=(0.5, 20))
     for round_number in range(12):
         old = cluster.elect()
         names = [name for name in cluster.names if name != old.name]
@@ -353,13 +353,15 @@ def test_reads_by_lease_are_never_stale_through_leaders_cut_off_and_crashed(seed
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("settings", [{"election_ticks": 15}, {"lease": False}, {"election_ticks": 80}])
+@pytest.mark.parametrize(
+    "settings", [{"election_ticks": 15}, {"reads": "linearizable"}, {"election_ticks": 80}]
+)
 @pytest.mark.parametrize("seed", range(3))
 def test_reads_by_lease_are_never_stale_while_settings_change_in_one_member_after_another(
     seed: int, settings: dict[str, object]
 ) -> None:
     """The leader changes last, and is cut off as soon as everybody else has."""
-    cluster = Cluster(3, seed, lease=True)
+    cluster = Cluster(3, seed, reads="lease")
     old = cluster.elect()
     others = [host for host in cluster.hosts.values() if host is not old]
     for host in others:
@@ -386,7 +388,7 @@ def test_a_clock_that_is_slower_than_assumed_makes_a_deposed_leader_answer_from_
     """The leader's clock and ticks run at `rate`. The others elect a new leader meanwhile."""
     found = False
     for seed in range(10):
-        cluster = Cluster(3, seed, lease=True, tick_ns=10_000_000)
+        cluster = Cluster(3, seed, reads="lease", tick_ns=10_000_000)
         old = cluster.elect()
         cluster.run(100)
         cluster.slow(old, rate)

@@ -63,7 +63,7 @@ def live_with_changes(seed: int, steps: int = 200) -> Cluster:
         seed,
         pre_vote=True,
         check_quorum=lease or rng.random() < 0.5,
-        lease=lease,
+        reads="lease" if lease else "linearizable",
         priorities=rng.choice([{}, {}, {"m0": 2, "x0": 1}]),
         **settings(rng),  # type: ignore[arg-type]
     )

@@ -134,8 +134,8 @@ def test_a_disk_that_contradicts_itself_is_refused(
 @pytest.mark.parametrize(
     ("changed", "message"),
     [
-        ({"lease": True, "check_quorum": False}, "needs check_quorum"),
-        ({"max_clock_drift_percent": 100}, "must be in"),
+        ({"reads": "lease", "check_quorum": False}, "needs checkQuorum"),
+        ({"max_clock_drift_percent": 100}, "from 0 to 99"),
         ({"heartbeat_ticks": 10}, "less than"),
         ({"heartbeat_ticks": 0}, "at least 1"),
         ({"max_inflight_messages": 0}, "max_inflight_messages 0"),

@@ -271,7 +271,7 @@ def test_a_follower_that_falsely_believes_its_leader_gone_deposes_nobody(seed: i
     assert doubter.raft.leader == leader.name
 
 
-@pytest.mark.parametrize("settings", [{"pre_vote": False}, {"lease": True, "pre_vote": True}])
+@pytest.mark.parametrize("settings", [{"pre_vote": False}, {"reads": "lease", "pre_vote": True}])
 def test_without_pre_vote_or_with_leases_a_leaders_end_hurries_nobody(settings: dict[str, bool]) -> None:
     raft = make(check_quorum=True, **settings)
     raft.step(append(1, (0, 0)))

@@ -20,7 +20,7 @@ def lease_options() -> Options:
         max_clock_drift_percent=10,
         drift=0.0,
         # Clients stay with the leader that they know, and soon try another member if a write gets no reply.
-        forward=False,
+        on_follower="redirect",
         clients=ClientOptions(count=7, operations=400, keys=1, reads=0.7, patience_ns=_ELECTION_NS // 4),
         chaos_ns=_ELECTION_NS * 40,
         recovery_ns=_ELECTION_NS * 60,

@@ -150,7 +150,7 @@ class Interpreter:
                 heartbeat_ticks=1,
                 pre_vote="pre-vote" in self._features,
                 check_quorum="check-quorum" in self._features,
-                lease="lease" in self._features,
+                reads="lease" if "lease" in self._features else "linearizable",
                 max_entries_bytes_per_message=1 if "small-appends" in self._features else 1024,
             )
             self._members[name] = TranscriptMember(config, initial, lambda: self._now_ns)
