@@ -93,7 +93,7 @@ def _add_raft_arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def _add_lockers_arguments(parser: argparse.ArgumentParser) -> None:
+def _add_lock_clients_arguments(parser: argparse.ArgumentParser) -> None:
     """Adds the options of a lock's clients: the configuration, where to listen, and the dashboard."""
     parser.add_argument("--config", type=Path, required=True, metavar="FILE", help="a LockersConfig as JSON")
     parser.add_argument("--listen", default=ALL_ADDRESSES, metavar="ADDRESS", help="default: %(default)s")
@@ -154,7 +154,7 @@ def _run_failover_agent(arguments: argparse.Namespace) -> None:
     run(lambda: FailoverAgentMember(config, arguments.member, arguments.listen))
 
 
-def _run_lockers(arguments: argparse.Namespace) -> None:
+def _run_lock_clients(arguments: argparse.Namespace) -> None:
     """Runs the clients of a lock, until the process is stopped."""
     config = read_config(arguments.config, LockersConfig, "clients of a lock")
     from faultlab.runtime.process import log_to_stderr, run
@@ -290,20 +290,20 @@ PROGRAMS: Final = {
         ),
         run=_run_shards,
     ),
-    "keeper": Program(
+    "failover-agent": Program(
         summary="the failover agent of one PostgreSQL server of a ReplicatedStore",
         description="Elects a primary with the other failover agents, and promotes or attaches its server.",
         add_arguments=partial(
             _add_member_arguments,
-            config_help="a GroupConfig with KeeperSettings, as JSON",
+            config_help="a GroupConfig with FailoverAgentSettings, as JSON",
         ),
         run=_run_failover_agent,
     ),
-    "lockers": Program(
+    "lock-clients": Program(
         summary="clients of one lock of a LockComparison",
         description="Clients that take a lock, write to what it protects and give it back, over and over.",
-        add_arguments=_add_lockers_arguments,
-        run=_run_lockers,
+        add_arguments=_add_lock_clients_arguments,
+        run=_run_lock_clients,
     ),
     "lock-dashboard": Program(
         summary="Locust's dashboard for the clients of a LockComparison",

@@ -12,7 +12,7 @@ from tests.support.platforms import needs_linux
 
 
 def test_the_released_subcommands_are_in_the_table():
-    assert {"raft", "paxos", "guard", "shards", "lockers"} <= node.PROGRAMS.keys()
+    assert {"raft", "paxos", "guard", "shards", "lock-clients"} <= node.PROGRAMS.keys()
 
 
 @needs_linux

@@ -1,6 +1,6 @@
 """The configuration, status and history formats of a LockComparison's clients and guard.
 
-`faultlab-node guard` watches over what the locks are to protect. `faultlab-node lockers --config FILE` are
+`faultlab-node guard` watches over what the locks protect. `faultlab-node lock-clients --config FILE` runs
 clients of one lock; beside `/status` and `/events` on ADMIN_PORT they serve on LOCUST_PORT what a load pod
 does (contract/load.py): `/faultlab/status`, `/faultlab/finish` and `/faultlab/history`.
 
@@ -87,7 +87,7 @@ class Evidence(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """The JSON file of `faultlab-node lockers --config FILE`: some clients of one lock."""
+    """The JSON file of `faultlab-node lock-clients --config FILE`: some clients of one lock."""
 
     name: str
     """The name of the pod."""
@@ -118,8 +118,8 @@ class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
     """Whether a lease is renewed for as long as its client works."""
     seed: int = 1
     data_dir: str = "/data"
-    record: bool | msgspec.UnsetType = msgspec.UNSET
-    """The clients keep a history unless this is false. Omitted when unset, for older images."""
+    record: bool = True
+    """Whether the clients keep a history."""
 
 
 class Holding(msgspec.Struct, frozen=True, rename="camel"):

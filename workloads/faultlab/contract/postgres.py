@@ -15,7 +15,7 @@ UNREPLICATED: Final = "UNKNOWN the wait for a replica was cancelled: committed, 
 
 
 class FailoverAgentSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """`GroupConfig.settings` of `faultlab-node keeper`."""
+    """`GroupConfig.settings` of `faultlab-node failover-agent`."""
 
     mode: FailoverMode = "none"
     after_ms: int = 3000

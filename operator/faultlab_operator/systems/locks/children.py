@@ -2,8 +2,6 @@
 
 from typing import Final
 
-import msgspec
-
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.lock_reports import DashboardConfig
 from faultlab.contract.locks import LockersConfig
@@ -135,7 +133,7 @@ def _build_lockers_config(comparison: LockComparison, backend: Backend, role: st
         rest_ms=round(timing.rest.ms),
         after_ms=round(spec.holder.after.ms) if is_holder else 0,
         extend=spec.holder.extend if is_holder else True,
-        record=msgspec.UNSET if spec.record is None else spec.record,
+        record=spec.record is not False,
     )
 
 
@@ -273,7 +271,7 @@ def _build_component(
 def _build_locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:
     """Returns the spec of a pod that runs lock clients, from the ConfigMap named `config`."""
     container = {
-        **build_lab_container(CLIENTS, image, pulls, "faultlab-node", "lockers"),
+        **build_lab_container(CLIENTS, image, pulls, "faultlab-node", "lock-clients"),
         "args": ["--dashboard", dashboard],
         "ports": build_ports(admin=ADMIN_PORT, web=LOCUST_PORT),
         "resources": {

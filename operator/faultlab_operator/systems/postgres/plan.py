@@ -40,8 +40,8 @@ def build_plan(spec: ReplicatedStoreSpec, name: str = "") -> Plan:
         resources=spec.server_resources,
     )
     return Plan(
-        "keeper",
-        {ROLE: Role(spec.replicas, "keeper", server)},
+        "keeper",  # Only labels: the selector of an existing StatefulSet cannot change.
+        {ROLE: Role(spec.replicas, "failover-agent", server)},
         needs=ROLE if settings.by_majority else None,
         settings=msgspec.to_builtins(settings),
         volume="1Gi",

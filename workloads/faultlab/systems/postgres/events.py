@@ -17,7 +17,7 @@ from faultlab.runtime.events import EventRing
 from faultlab.systems.postgres.messages import Action, Clone, Role, Server
 from faultlab.systems.postgres.protocol import FailoverAgent
 
-log = logging.getLogger("faultlab.keeper")
+log = logging.getLogger("faultlab.postgres")
 
 _CHECKPOINT_S = 0.5
 

@@ -28,7 +28,7 @@ from faultlab.systems.postgres.messages import DurableState, Report, Server
 from faultlab.systems.postgres.protocol import LEASE_SHARE, FailoverAgent
 from faultlab.systems.postgres.server import LocalServer, store_json
 
-log = logging.getLogger("faultlab.keeper")
+log = logging.getLogger("faultlab.postgres")
 
 TICK_S: Final = 0.1
 _CHANNEL: Final = 1
@@ -50,7 +50,7 @@ class FailoverAgentMember:
         self._listen = listen
         self._state_file = Path(config.data_dir) / "keeper.json"
         try:
-            settings = msgspec.convert(config.settings or {}, FailoverAgentSettings)
+            settings = msgspec.convert(config.settings, FailoverAgentSettings)
         except msgspec.ValidationError as error:
             raise ConfigError(f"settings: {error}") from error
         self._stored = self._read_state()

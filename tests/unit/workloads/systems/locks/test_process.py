@@ -63,7 +63,7 @@ def test_clients_share_a_lock_and_write_down_every_hold(
         "--listen",
         "127.0.0.1",
     ]
-    command = [*node, "lockers", "--config", f"{tmp_path}/lockers.json", "--listen", "127.0.0.1"]
+    command = [*node, "lock-clients", "--config", f"{tmp_path}/lockers.json", "--listen", "127.0.0.1"]
     command += ["--dashboard", f"127.0.0.1:{free_port()}"]  # Nothing listens there, and the clients go on.
     with redis(store, tmp_path), started(guard, client):
         with started([*command, "--admin-port", str(own), "--port", str(page)], page) as process:
@@ -118,7 +118,7 @@ def test_clients_that_wait_for_their_turn_are_ready_and_leave_the_lock_alone(tmp
         clients=3, steps=(3,), step_ms=60_000, turn=turn, locks=1000,
     )  # fmt: skip
     (tmp_path / "lockers.json").write_bytes(msgspec.json.encode(lockers))
-    command = [str(BIN / "faultlab-node"), "lockers", "--config", f"{tmp_path}/lockers.json"]
+    command = [str(BIN / "faultlab-node"), "lock-clients", "--config", f"{tmp_path}/lockers.json"]
     ports = ["--listen", "127.0.0.1", "--admin-port", str(own), "--port", str(page)]
     with redis(store, tmp_path), started([*command, *ports], page):
         wait_until(lambda: json.loads(asked(page, "/faultlab/status")).get("runningSinceMonotonicNs"))

@@ -1,1 +1,1 @@
-"""Clients of one lock, as a process: `faultlab-node lockers --config FILE`."""
+"""Clients of one lock, as a process: `faultlab-node lock-clients --config FILE`."""

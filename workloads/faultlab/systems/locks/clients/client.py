@@ -69,7 +69,7 @@ class Client:
         """A lower bound on how far the guard's clock is ahead of ours."""
         self._recorder = recorder
         self._stopping = stopping
-        self._is_standing = config.record is False
+        self._is_standing = not config.record
         # A standing client restarts, and must not use the names of its earlier tenures again.
         self._tenure_count = time.time_ns() // 1000 if self._is_standing else 0
         self._waiting_since: float | None = None

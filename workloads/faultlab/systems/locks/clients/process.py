@@ -70,7 +70,7 @@ class LockClientsProcess:
         self.actions: Mapping[str, Action] = {}
         self.proof = None
         self._recorder = Recorder(
-            config.backend, config.name, time.monotonic_ns(), keeps_history=config.record is not False
+            config.backend, config.name, time.monotonic_ns(), keeps_history=config.record
         )
         self._stopping = threading.Event()
         self._clients = [
@@ -140,7 +140,7 @@ class LockClientsProcess:
         try:
             user.run()
         except Exception:
-            if self._config.record is False:
+            if not self._config.record:
                 # The kubelet restarts a process that has ended, but does not see a thread end.
                 os.kill(os.getpid(), signal.SIGTERM)
             raise
