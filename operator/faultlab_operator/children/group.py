@@ -55,7 +55,7 @@ class Plan(NamedTuple):
     """The desired layout of a system that consists of one group of members."""
 
     program: str
-    """The program's name in `faultlab-node`."""
+    """The pods' application label, and the program in `faultlab-node` of the roles that name none."""
     roles: Mapping[str, int | Role]
     """The pods of each role: the number of members that run `program`, or a `Role`."""
     needs: str | None = None
@@ -141,9 +141,9 @@ def build_group_children(
         members=group_addresses(group, plan),
         peer_key_file=PEER_KEY_FILE,
         break_rule=plan.break_rule,
-        settings=dict(plan.settings) or msgspec.UNSET,
-        member_rules=rules or msgspec.UNSET,
-        logical_clocks=group.spec.logical_clocks or msgspec.UNSET,
+        settings=dict(plan.settings),
+        member_rules=rules,
+        logical_clocks=bool(group.spec.logical_clocks),
     )
     max_unavailable = 1
     budget_selector = selector
@@ -171,7 +171,7 @@ def _hash_role_config(config: GroupConfig, plan: Plan, role: str) -> str:
     role_settings = {
         name: value for name, value in plan.settings.items() if plan.private_settings.get(name, role) == role
     }
-    return compute_digest(msgspec.structs.replace(config, settings=role_settings or msgspec.UNSET))
+    return compute_digest(msgspec.structs.replace(config, settings=role_settings))
 
 
 def _build_role(

@@ -1,8 +1,7 @@
 """The interface between a system and the rest of the operator."""
 
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from copy import copy
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
 
 from faultlab.contract.facts import HasFacts
 from faultlab.contract.member import PeerAddress
@@ -17,10 +16,6 @@ from faultlab_operator.common.controllers import Workload as Workload
 from faultlab_operator.resources.base import Resource
 from faultlab_operator.systems.checks import Check
 from faultlab_operator.systems.checks import Judge as Judge
-from faultlab_operator.systems.released import KINDS_BY_KEYWORD, convert_legacy_checks
-from faultlab_operator.systems.released import HistoryCheck as HistoryCheck
-from faultlab_operator.systems.released import MembersCheck as MembersCheck
-from faultlab_operator.systems.released import MembersMeasure as MembersMeasure
 from faultlab_operator.systems.system_run import SystemRun as SystemRun
 
 if TYPE_CHECKING:
@@ -298,26 +293,8 @@ class Display(NamedTuple):
     """A sentence on what each type of event proves, for the events that are a proof by themselves."""
 
 
-_GROUPS: Final[Mapping[str, Any]] = {
-    "topology": Topology,
-    "clients": Clients,
-    "checks": Checks,
-    "display": Display,
-}
-_GROUP_BY_FIELD: Final[dict[str, str]] = {}
-"""The name of the group that has each field."""
-for _group_name, _group in _GROUPS.items():
-    _GROUP_BY_FIELD.update(dict.fromkeys(_group._fields, _group_name))
-_RENAMED: Final = {"doors": "endpoints", "shows": "live_views", "showed": "replay_view"}
-"""The current names of fields that had other names in earlier releases."""
-
-
-class System(Generic[ResourceT]):
-    """Everything that the operator knows about one kind of system.
-
-    Its fields are in four groups: `topology`, `clients`, `checks` and `display`. A field of a group can also
-    be given, replaced and read by its own name: `_replace(speaks=...)`.
-    """
+class System(NamedTuple, Generic[ResourceT]):
+    """Everything that the operator knows about one kind of system."""
 
     resource: type[ResourceT]
     """The model of the system's custom resource. The system serves once its condition Ready is true."""
@@ -325,69 +302,5 @@ class System(Generic[ResourceT]):
     """Creates the reconciler, once, when the operator begins to serve. It registers members with the hub."""
     topology: Topology
     clients: Clients
-    checks: Checks
-    display: Display
-
-    def __init__(
-        self,
-        resource: type[ResourceT],
-        reconciler: Callable[["Services"], SystemReconciler],
-        members: Callable[[Mapping[str, Any]], tuple[str, ...]] | None = None,
-        endpoints: Callable[[ResourceT], tuple[PeerAddress, ...]] | None = None,
-        **fields: Any,
-    ) -> None:
-        """`fields` are groups, or fields of groups. Raises TypeError for others, or if one is missing."""
-        self.resource = resource
-        self.reconciler = reconciler
-        self.checks = Checks()
-        self.display = Display()
-        endpoints = fields.pop("doors", endpoints)
-        if members is not None:
-            self.topology = Topology(members)
-        elif "topology" not in fields:
-            raise TypeError("a System needs topology=Topology(members, ...)")
-        if endpoints is not None:
-            self.clients = Clients(endpoints)
-        elif "clients" not in fields:
-            raise TypeError("a System needs clients=Clients(endpoints, ...)")
-        self._set_fields(fields)
-
-    def _replace(self, **fields: Any) -> "System[ResourceT]":
-        """Returns a copy with other groups, or other fields of groups. Raises TypeError for unknown ones."""
-        changed = copy(self)
-        changed._set_fields(fields)
-        return changed
-
-    def _set_fields(self, fields: dict[str, Any]) -> None:
-        """Sets whole groups, and single fields in the group that has them, also under their older names.
-
-        Raises TypeError for an unknown field.
-        """
-        # Whole groups come first, so that they do not undo a single field.
-        for name in ("resource", "reconciler", *_GROUPS):
-            if name in fields and not isinstance(fields[name], Mapping):
-                setattr(self, name, fields.pop(name))
-        for given, value in fields.items():
-            name = _RENAMED.get(given, given)
-            if name in KINDS_BY_KEYWORD:
-                kept = [
-                    check
-                    for check in self.checks.declared
-                    if not isinstance(check.by, KINDS_BY_KEYWORD[name])
-                ]
-                self.checks = self.checks._replace(declared=(*kept, *convert_legacy_checks(value)))
-            elif name in _GROUP_BY_FIELD:
-                group = _GROUP_BY_FIELD[name]
-                setattr(self, group, getattr(self, group)._replace(**{name: value}))
-            else:
-                raise TypeError(
-                    f"a System has no field {name}: write one of {', '.join([*_GROUPS, *_GROUP_BY_FIELD])}"
-                )
-
-    if not TYPE_CHECKING:  # The lab's own code names the group, and so keeps its types.
-
-        def __getattr__(self, name: str) -> Any:
-            name = _RENAMED.get(name, name)
-            if name not in _GROUP_BY_FIELD:
-                raise AttributeError(f"a System has no field {name}")
-            return getattr(getattr(self, _GROUP_BY_FIELD[name]), name)
+    checks: Checks = Checks()
+    display: Display = Display()

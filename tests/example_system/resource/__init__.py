@@ -32,6 +32,7 @@ def plan(spec: MirrorSpec) -> Plan:
     return Plan("mirror", {"primary": 1, "backup": 2}, settings={"acks": spec.acks}, member_rules=rules)
 
 
-SYSTEM = group_system(Mirror, plan, endpoints="primary")._replace(
-    load_profile=lambda _: LoadProfile(min_operations_per_fault=10)
+_GROUP = group_system(Mirror, plan, endpoints="primary")
+SYSTEM = _GROUP._replace(
+    clients=_GROUP.clients._replace(load_profile=lambda _: LoadProfile(min_operations_per_fault=10))
 )

@@ -64,7 +64,11 @@ async def test_every_system_gets_the_policy_and_its_servers_are_still_pulled(
     async with running_lab(members * 4, settings=settings) as lab:
         for kind in kinds:
             lab.apply(kind, kind.lower(), {})
-        names = [name for kind in kinds for name in SYSTEMS[kind].members(lab.get(kind, kind.lower()) or {})]
+        names = [
+            name
+            for kind in kinds
+            for name in SYSTEMS[kind].topology.members(lab.get(kind, kind.lower()) or {})
+        ]
         await until(lambda: all(lab.get("Pod", name) for name in names), within_s=90)
         found = containers(lab)
 

@@ -34,12 +34,11 @@ class GroupConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fi
     """A safety rule that all members break, for tests."""
     seed: int | None = None
     """Seeds the protocol's random numbers; None draws a seed and logs it."""
-    # Omitted when unset, so that older images still accept the file.
-    settings: dict[str, Any] | msgspec.UnsetType = msgspec.UNSET
+    settings: dict[str, Any] = {}
     """The protocol's own settings."""
-    member_rules: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
+    member_rules: dict[str, str] = {}
     """The rule that a single member breaks instead of `break_rule`, by member, for tests."""
-    logical_clocks: bool | msgspec.UnsetType = msgspec.UNSET
+    logical_clocks: bool = False
     """Whether messages and events carry logical clocks."""
 
 

@@ -33,11 +33,14 @@ CHECKS: Final = (
     ),
 )
 
-SYSTEM: Final = group_system(ByzantineGroup, build_plan, endpoints="member")._replace(
-    lies=LIES,
-    speaks=lambda _: "byzantine",
-    load_profile=lambda spec: LoadProfile(
-        min_operations_per_fault=50, defers_writes=bool(spec.get("waitForLie")), asks_every_member=True
+_GROUP: Final = group_system(ByzantineGroup, build_plan, endpoints="member")
+SYSTEM: Final = _GROUP._replace(
+    topology=_GROUP.topology._replace(lies=LIES),
+    clients=_GROUP.clients._replace(
+        speaks=lambda _: "byzantine",
+        load_profile=lambda spec: LoadProfile(
+            min_operations_per_fault=50, defers_writes=bool(spec.get("waitForLie")), asks_every_member=True
+        ),
     ),
     checks=Checks(CHECKS),
     display=Display(account=build_report_section, leader_title="primary", glossary=GLOSSARY, drawing=DRAWING),

@@ -30,8 +30,13 @@ def _can_reads_miss_writes(spec: Mapping[str, Any]) -> bool:
     return store.sloppy or store.write_quorum + store.read_quorum <= store.copies
 
 
-SYSTEM: Final = group_system(QuorumStore, build_plan, endpoints="node")._replace(
-    load_profile=lambda _: LoadProfile(min_operations_per_fault=200, read_every_member=True, quiet_ms=2500),
+_GROUP: Final = group_system(QuorumStore, build_plan, endpoints="node")
+SYSTEM: Final = _GROUP._replace(
+    clients=_GROUP.clients._replace(
+        load_profile=lambda _: LoadProfile(
+            min_operations_per_fault=200, read_every_member=True, quiet_ms=2500
+        )
+    ),
     checks=Checks(
         CHECKS,
         copies_may_lag=_can_reads_miss_writes,

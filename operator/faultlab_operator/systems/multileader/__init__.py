@@ -27,8 +27,13 @@ CHECKS: Final = (
     ),
 )
 
-SYSTEM: Final = group_system(MultiLeaderStore, build_plan, endpoints="site")._replace(
-    load_profile=lambda _: LoadProfile(min_operations_per_fault=200, read_every_member=True, quiet_ms=2500),
+_GROUP: Final = group_system(MultiLeaderStore, build_plan, endpoints="site")
+SYSTEM: Final = _GROUP._replace(
+    clients=_GROUP.clients._replace(
+        load_profile=lambda _: LoadProfile(
+            min_operations_per_fault=200, read_every_member=True, quiet_ms=2500
+        )
+    ),
     checks=Checks(CHECKS, copies_may_lag=lambda _: True),
     display=Display(account=build_report_section),
 )

@@ -68,9 +68,9 @@ CHECKS: Final = (
 )
 
 # Clients ask proposers, because a learner may not know the chosen value yet.
-SYSTEM: Final = group_system(PaxosGroup, _build_plan, endpoints="proposer")._replace(
-    speaks=lambda _: "paxos",
-    shared_by_loads=lambda _: "its only decision",
+_GROUP: Final = group_system(PaxosGroup, _build_plan, endpoints="proposer")
+SYSTEM: Final = _GROUP._replace(
+    clients=_GROUP.clients._replace(speaks=lambda _: "paxos", shared_by_loads=lambda _: "its only decision"),
     checks=Checks(CHECKS),
     display=Display(account=_build_report_section),
 )

@@ -41,14 +41,16 @@ def _get_fenced_members(event: RunEvent) -> tuple[str, ...]:
     return () if fencing is None else fencing.members
 
 
-SYSTEM: Final = group_system(ReplicatedStore, build_plan, endpoints=ROLE)._replace(
+_GROUP: Final = group_system(ReplicatedStore, build_plan, endpoints=ROLE)
+SYSTEM: Final = _GROUP._replace(
     reconciler=_create_reconciler,
-    speaks=lambda _: "postgres",
-    decides_by_majority=False,
-    load_options=_get_load_options,
-    # A client whose commit waits sends about one operation a second. Two leaders may hold different data.
-    load_profile=lambda _: LoadProfile(min_operations_per_fault=50, read_every_member=True),
-    fences=_get_fenced_members,
+    topology=_GROUP.topology._replace(decides_by_majority=False, fences=_get_fenced_members),
+    clients=_GROUP.clients._replace(
+        speaks=lambda _: "postgres",
+        load_options=_get_load_options,
+        # A client whose commit waits sends about one operation a second. Two leaders may hold different data.
+        load_profile=lambda _: LoadProfile(min_operations_per_fault=50, read_every_member=True),
+    ),
     checks=Checks(CHECKS),
     display=Display(account=build_report_section, drawing=DRAWING),
 )

@@ -7,6 +7,7 @@ import msgspec
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation, NodeSettings, Partitioning, ShardsConfig, StoreSettings
+from faultlab.contract.sharding.config import DEFAULT_SNAPSHOT_LOG_BYTES
 from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.children.members import PEER_KEY_FILE
 from faultlab_operator.systems.sharding.resource import ShardedStore
@@ -93,8 +94,10 @@ def build_shards_config(
         replicas=spec.replicas,
         peer_key_file=PEER_KEY_FILE,
         break_rule=spec.testing.break_rule if spec.testing is not None else None,
-        logical_clocks=spec.logical_clocks or msgspec.UNSET,
-        snapshot_log_bytes=int(parse_quantity(spec.snapshot.log_size)) if spec.snapshot else msgspec.UNSET,
+        logical_clocks=bool(spec.logical_clocks),
+        snapshot_log_bytes=int(parse_quantity(spec.snapshot.log_size))
+        if spec.snapshot
+        else DEFAULT_SNAPSHOT_LOG_BYTES,
     )
 
 

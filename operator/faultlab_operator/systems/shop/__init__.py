@@ -11,13 +11,16 @@ from faultlab_operator.systems.shop.plan import ROLES, build_plan
 from faultlab_operator.systems.shop.report_section import build_report_section
 from faultlab_operator.systems.shop.resource import OrderProcessing
 
-SYSTEM: Final = group_system(OrderProcessing, build_plan, endpoints="orders")._replace(
-    roles=ROLES,
-    speaks=lambda _: "shop",
-    shared_by_loads=lambda _: "its stock and its accounts",
-    # An order is a dozen messages and transactions, so a few of them say as much as hundreds of writes.
-    load_profile=lambda _: LoadProfile(
-        min_operations_per_fault=10, late_ms=500, quiet_ms=1000, outage_ms=1500
+_GROUP: Final = group_system(OrderProcessing, build_plan, endpoints="orders")
+SYSTEM: Final = _GROUP._replace(
+    topology=_GROUP.topology._replace(roles=ROLES),
+    clients=_GROUP.clients._replace(
+        speaks=lambda _: "shop",
+        shared_by_loads=lambda _: "its stock and its accounts",
+        # An order is a dozen messages and transactions, so a few of them say as much as hundreds of writes.
+        load_profile=lambda _: LoadProfile(
+            min_operations_per_fault=10, late_ms=500, quiet_ms=1000, outage_ms=1500
+        ),
     ),
     checks=Checks(CHECKS),
     display=Display(account=build_report_section, glossary=GLOSSARY, drawing=DRAWING),

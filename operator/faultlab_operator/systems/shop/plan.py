@@ -89,14 +89,11 @@ def build_plan(spec: OrderProcessingSpec) -> Plan:
         files={"postgres.sh": _read_postgres_script()},
         resources=spec.server_resources,
     )
-    values = msgspec.to_builtins(settings)
-    if settings.concurrency == Settings().concurrency:
-        del values["concurrency"]  # The members of an earlier image refuse a setting that they do not know.
     return Plan(
         "shop",
         roles | {f"{service}-db": Role(1, server=database, volume="1Gi") for service in SERVICES},
         break_rule=spec.break_rule,
-        settings=values,
+        settings=msgspec.to_builtins(settings),
         volume="256Mi",
         private_settings={"projection": "projector"},
     )

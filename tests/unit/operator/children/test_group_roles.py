@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from faultlab_operator.children.group import Plan, Role, build_group_children
+from faultlab_operator.children.group import Plan, Role
 from faultlab_operator.children.servers import Server
 from faultlab_operator.scenario.resource import SystemSpec
 from faultlab_operator.systems import SYSTEMS
@@ -48,14 +48,6 @@ async def test_each_role_runs_its_program_its_server_or_both(members, monkeypatc
     assert (status["readyMembers"], status["members"][1]["role"]) == ("4/4", "database")
     assert [member["clientPort"] for member in config["members"]] == [7000, 5432, 5432, 7000]
     assert (config["settings"], config["memberRules"]) == (PLAN.settings, {"demo-orders-0": "lie"})
-
-
-def test_a_plan_without_settings_has_the_released_configuration():
-    config_map = build_group_children(
-        PaxosGroup.parse(GROUP), Plan("paxos", {"acceptor": 3}, "acceptor"), "image"
-    )[0]
-    fields = ["cluster", "members", "dataDir", "tickMs", "peerKeyFile", "breakRule", "seed"]
-    assert list(json.loads(config_map["data"]["config.json"])) == fields
 
 
 @pytest.mark.parametrize("kind", SYSTEMS)

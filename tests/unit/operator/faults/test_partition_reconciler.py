@@ -165,7 +165,7 @@ async def test_a_restarted_pod_is_put_under_the_fault_again(lab: Lab) -> None:
             rule.pod.container_id
             for faults in lab.agents.held.values()
             for _, injection in faults.values()
-            for rule in injection.deaf
+            for rule in injection.drop_rules
         }
         assert f"embedded://{inside}-2" in pods
         await until(lambda: lab.conditions(key)["EffectObserved"] == "True")
@@ -344,7 +344,8 @@ async def test_members_that_only_a_systems_status_names_are_cut_off(
     def members(manifest: Any) -> tuple[str, ...]:
         return tuple((manifest.get("status") or {}).get("names", ()))
 
-    monkeypatch.setitem(SYSTEMS, "Found", SYSTEMS["RaftCluster"]._replace(members=members))
+    raft = SYSTEMS["RaftCluster"]
+    monkeypatch.setitem(SYSTEMS, "Found", raft._replace(topology=raft.topology._replace(members=members)))
     key = await lab.partition(topology=MINORITY, selector={"system": {"kind": "Found", "name": "web"}})
     found = {"kind": "Found", "metadata": {"name": "web", "namespace": NAMESPACE}}
     lab.kube.put(found)

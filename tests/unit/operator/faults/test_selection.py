@@ -121,7 +121,7 @@ def test_clients_have_to_reach_anybody_where_no_network_is_cut() -> None:
 
 def side(**target: str) -> list[str]:
     comparison = {"metadata": {"name": "locks"}, "spec": {"backends": [{"type": "redis"}, {"type": "etcd"}]}}
-    places = SYSTEMS["LockComparison"].places(comparison)
+    places = SYSTEMS["LockComparison"].topology.places(comparison)
     return members_of(Side(**target), Members(tuple(places), None, places), random.Random(3))
 
 

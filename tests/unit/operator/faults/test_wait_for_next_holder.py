@@ -35,7 +35,7 @@ class LockLab(SteppedLab):
     def tell_guard(self, command: str, *args: str) -> None:
         self.guard.step(Request("client", "g", command, tuple(arg.encode() for arg in args)))
         self.guard.tick()
-        status = LocksStatus(system="guard", member="locks-guard-0", shows=dict(self.guard.shows))
+        status = LocksStatus(system="guard", member="locks-guard-0", shows=dict(self.guard.status_fields))
         self.members.views = {status.member: MemberView(status.member, True, status)}
 
     def take_over(self, lock: str) -> None:

@@ -13,13 +13,9 @@ from faultlab_operator.judge.checks import general
 from faultlab_operator.judge.expectations import list_anomaly_names, list_check_names
 from faultlab_operator.judge.invariants import INVARIANTS, InvariantResult, Scope
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, Measure, Measurement, OfHistory, Violation
 from faultlab_operator.systems.contract import (
     Checks,
-    HistoryCheck,
-    LoadProfile,
-    MembersCheck,
-    MembersMeasure,
     System,
 )
 
@@ -101,43 +97,6 @@ def test_the_damage_of_several_systems_adds_up_and_names_each() -> None:
     assert (total.damage, total.figures[0].value) == (Damage(5, "count", clause, (2 * S, 3 * S)), 6)
 
 
-def test_a_system_written_for_an_earlier_release_is_judged_as_before(tmp_path: Path, monkeypatch) -> None:
-    system = System(
-        resource=RAFT.resource,
-        reconciler=RAFT.reconciler,
-        members=RAFT.topology.members,
-        doors=RAFT.clients.endpoints,
-        leader_title="chief",
-        checks={
-            "quiet": MembersCheck("Nobody spoke.", lambda events: (7, ("one spoke", events[:1])), "noise")
-        },
-        judges={"replaced": HistoryCheck("Holds.", lambda _: (1, None))},
-    )._replace(
-        judges={"answered": HistoryCheck("All were answered.", lambda run: (len(run.operations), None))},
-        measures={"skew": MembersMeasure("Was it even?", lambda _: (2.0, "twice the mean"))},
-        load_profile=lambda _: LoadProfile(10),
-    )
-    assert (system.display.leader_title, system.leader_title) == ("chief", "chief")
-    assert [check.name for check in system.checks.declared] == ["quiet", "answered", "skew"]
-    expect = [{"anomaly": "noise"}, {"check": "answered"}, {"check": "skew", "atMost": "1.5"}]
-    records = records_with(system, expect, tmp_path, monkeypatch)
-    assert [
-        (record.name, record.result, record.damage and record.damage.clause) for record in records.values()
-    ] == [
-        ("anomaly noise", "pass", "quiet was violated"),
-        ("answered", "pass", None),
-        ("skew", "fail", "skew was violated"),
-    ]
-    assert len(records["quiet"].evidence["events"]) == 1
-
-
-def test_a_system_refuses_unknown_and_missing_fields() -> None:
-    with pytest.raises(TypeError, match="no field speeks"):
-        RAFT._replace(speeks=lambda _: "redis")
-    with pytest.raises(TypeError, match="needs clients"):
-        System(RAFT.resource, RAFT.reconciler, RAFT.topology.members)
-
-
 @pytest.fixture(scope="module")
 def verdict(tmp_path_factory: pytest.TempPathFactory) -> VerdictDocument:
     return judged(short_run(), tmp_path_factory.mktemp("run"))
@@ -179,8 +138,8 @@ def test_a_record_of_an_earlier_release_gets_the_fields_from_its_name(
 
 @pytest.mark.parametrize("skews", [(1.0, 2.0), (2.0, 1.0)])
 def test_a_number_is_bounded_in_every_system_that_has_it(skews, tmp_path, monkeypatch) -> None:
-    measure = MembersMeasure("Was it even?", lambda run: (run.settings["skew"], "its skew"))
-    system = RAFT._replace(measures={"skew": measure})
+    measure = Measure(lambda run: Measurement(run.settings["skew"], "its skew"))
+    system = RAFT._replace(checks=Checks([Check(**WORDS | {"name": "skew"}, by=measure)]))
     monkeypatch.setitem(SYSTEMS, "RaftCluster", system)
     monkeypatch.setitem(SYSTEM_MEASURES, "skew", system.checks.declared[-1])
     systems = [

@@ -18,8 +18,8 @@ from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.environment import CreateFault
 from faultlab_operator.scenario.load_calibration import choose_reduced_rate
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.checks import OfHistory
-from faultlab_operator.systems.contract import HistoryCheck, LoadProfile, SystemRun
+from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
+from faultlab_operator.systems.contract import Checks, LoadProfile, SystemRun
 
 from tests.support.sentences import Mentioning
 from tests.unit.operator.judge.sample import SPEC, S, Sample, sample
@@ -35,7 +35,13 @@ def sparse_run(*expect: dict[str, str]) -> Sample:
 
 
 def give_raft(monkeypatch: pytest.MonkeyPatch, **fields: Any) -> None:
-    monkeypatch.setitem(SYSTEMS, "RaftCluster", SYSTEMS["RaftCluster"]._replace(**fields))
+    raft = SYSTEMS["RaftCluster"]
+    monkeypatch.setitem(SYSTEMS, "RaftCluster", raft._replace(clients=raft.clients._replace(**fields)))
+
+
+def give_raft_a_check(monkeypatch: pytest.MonkeyPatch, name: str, run: Any) -> None:
+    check = Check(name=name, question="Does it hold?", held="it held", violated="it broke", by=OfHistory(run))
+    monkeypatch.setitem(SYSTEMS, "RaftCluster", SYSTEMS["RaftCluster"]._replace(checks=Checks([check])))
 
 
 def test_a_system_decides_how_many_operations_are_enough(
@@ -60,9 +66,10 @@ def test_a_systems_own_check_convicts_with_operations(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def all_answered(run: SystemRun) -> Any:
-        return len(run.operations), ("no answer", [op for op in run.operations if op.outcome == "info"][:2])
+        unanswered = [op for op in run.operations if op.outcome == "info"][:2]
+        return CheckOutcome(len(run.operations), Violation("no answer", unanswered))
 
-    give_raft(monkeypatch, judges={"answered": HistoryCheck("All were answered.", all_answered)})
+    give_raft_a_check(monkeypatch, "answered", all_answered)
     monkeypatch.setitem(
         CHECKS, "answered", collect_system_checks(OfHistory)["answered"].with_decider(HISTORY_RULE)
     )
@@ -79,7 +86,7 @@ def test_a_systems_own_check_convicts_with_operations(
 def test_a_systems_own_check_does_not_pass_on_a_malformed_history(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    give_raft(monkeypatch, judges={"any": HistoryCheck("Holds.", lambda run: (len(run.operations), None))})
+    give_raft_a_check(monkeypatch, "any", lambda run: CheckOutcome(len(run.operations)))
     monkeypatch.setitem(CHECKS, "any", collect_system_checks(OfHistory)["any"].with_decider(HISTORY_RULE))
     made = sparse_run({"check": "any"})
     made.history.append(Event(9001, "ok", "write", "solo", 1, 8 * S))

@@ -124,10 +124,10 @@ def test_every_call_gets_one_result_even_if_the_server_crashes():
     seen = Counter()
 
     class Calls(Observer):
-        def said(self, _member, ready):
+        def on_send(self, _member, ready):
             seen["calls"] += sum(isinstance(message, Call) for message in ready.messages)
 
-        def heard(self, _member, message):
+        def on_receive(self, _member, message):
             if isinstance(message, CallResult):
                 seen["timeouts" if isinstance(message.error, TimeoutError) else "results"] += 1
 

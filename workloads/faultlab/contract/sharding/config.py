@@ -1,10 +1,12 @@
 """The configuration of a ShardedStore node, and the admin requests that change it."""
 
-from typing import Literal, TypeAlias
+from typing import Final, Literal, TypeAlias
 
 import msgspec
 
 from faultlab.contract.member import PeerAddress
+
+DEFAULT_SNAPSHOT_LOG_BYTES: Final = 64 * 1024 * 1024
 
 PartitioningType: TypeAlias = Literal["range", "hash", "consistentHash", "directory"]
 HashFunction: TypeAlias = Literal["crc16", "crc32", "blake2b"]
@@ -46,7 +48,7 @@ class Mitigation(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     sub_shardable_keys: tuple[str, ...] = ()
     """Key prefixes of counters whose INCR may return a partial sum; `subShard` touches no other keys."""
     cache_mode: CacheMode | msgspec.UnsetType = msgspec.UNSET
-    """Unset means "lease". Omitted when unset, because older nodes refuse unknown fields."""
+    """Unset means "lease". A stored map has to keep its bytes when it is encoded again."""
 
 
 class NodeSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -98,10 +100,10 @@ class ShardsConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_f
     break_rule: str | None = None
     """Tests of the lab only: a guard that is switched off."""
     seed: int | None = None
-    logical_clocks: bool | msgspec.UnsetType = msgspec.UNSET
-    """Whether messages and events carry logical clocks. Omitted when unset, for older images."""
-    snapshot_log_bytes: int | msgspec.UnsetType = msgspec.UNSET
-    """The growth of a node's log between two snapshots. Omitted when unset, for older images."""
+    logical_clocks: bool = False
+    """Whether messages and events carry logical clocks."""
+    snapshot_log_bytes: int = DEFAULT_SNAPSHOT_LOG_BYTES
+    """The growth of a node's log between two snapshots."""
 
 
 class MoveOrder(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

@@ -75,7 +75,7 @@ class HostedMember(MemberShell):
         seed = config.seed if config.seed is not None else secrets.randbits(64)
         rng = random.Random(f"{seed}/{member}")
         log.info("%s %s of %s, version %s, seed %d", address.role, member, config.cluster, __version__, seed)
-        rule = (config.member_rules or {}).get(member, config.break_rule)
+        rule = config.member_rules.get(member, config.break_rule)
         if rule is not None:
             log.warning("breakRule %s: this member is broken on purpose", rule)
         self._recorder = _LoggingEventRecorder(member, address.role, clock, secrets.token_hex(8))
@@ -90,7 +90,7 @@ class HostedMember(MemberShell):
             self._group,
             rng,
             rule,
-            settings=system.parse_settings(config.settings or {}, self._group),
+            settings=system.parse_settings(config.settings, self._group),
             clock=lambda: time.time_ns() // 1000,
             table=Table(self._storage.rows),
             signer=Signer(key or config.cluster.encode(), member),
@@ -156,7 +156,7 @@ class HostedMember(MemberShell):
 
     def _record_replica_state(self) -> None:
         """Emits the status fields that the page draws, if they changed, so that replays can draw them too."""
-        fields = getattr(self._protocol, "shows", {})
+        fields = getattr(self._protocol, "status_fields", {})
         counts = {name: fields[name] for name in REPLICA_FIELDS if isinstance(fields.get(name), int)}
         facts = ReplicaState(**counts, picture=fields.get("picture"))
         # A copy, since the protocol may change its snapshot in place.
@@ -221,7 +221,7 @@ class HostedMember(MemberShell):
             ready=self.not_ready() is None,
             started_at=self._started_at,
             latest=self._recorder.latest,
-            shows=getattr(self._protocol, "shows", {}),
+            shows=getattr(self._protocol, "status_fields", {}),
         )
 
     def not_ready(self) -> str | None:

@@ -7,9 +7,8 @@ from its durable state. Messages may be lost, duplicated and reordered. A step t
 A client's command arrives as a `Request` and needs exactly one `Answer`, however late.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
-from functools import cached_property
 from random import Random
 from typing import Any, Generic, NamedTuple, TypeVar
 from typing import Protocol as Structural
@@ -125,10 +124,6 @@ class MemberContext:
     lies: LieSwitch = field(default_factory=LieSwitch)
     """Says whether a fault wants this member to tell one of `HostedSystem.lies`."""
 
-    def __iter__(self) -> Iterator[Any]:
-        """Keeps `name, group, rng, rule = place` working."""
-        return iter((self.name, self.group, self.rng, self.rule))
-
 
 class Protocol(Structural):
     """The state machine of one member."""
@@ -161,9 +156,16 @@ class ProtocolRole(Generic[StateT]):
         self.group = context.group
         self.rng = context.rng
         self.rule = context.rule
-        self.__context = context
+        self.settings = context.settings
+        """The group's settings, of the type `HostedSystem.settings`."""
+        self.table = context.table
+        """Durable rows. A step's changes are saved atomically, together with `durable`."""
+        self.clock = context.clock
+        """Reads the member's wall clock, in microseconds."""
+        self.signer = context.signer
+        """Signs as this member and verifies others' signatures."""
         self.__calls = 0
-        self._set_durable_state(durable)
+        self.durable = durable
         self.leader = ""
         """The member that this one believes to be the leader."""
         self.status_fields: dict[str, Any] = {}
@@ -171,37 +173,6 @@ class ProtocolRole(Generic[StateT]):
         self.__saved = durable
         self._messages: list[Message] = []
         self._events: list[Event] = []
-
-    # Cached properties, so that a subclass remains free to use these names for something else.
-
-    @cached_property
-    def settings(self) -> Any:
-        """The group's settings, of the type `HostedSystem.settings`."""
-        return self.__context.settings
-
-    @cached_property
-    def table(self) -> Table[Any, Any]:
-        """Durable rows. A step's changes are saved atomically, together with `durable`."""
-        return self.__context.table
-
-    @cached_property
-    def clock(self) -> Callable[[], int]:
-        """Reads the member's wall clock, in microseconds."""
-        return self.__context.clock
-
-    @cached_property
-    def signer(self) -> Signer:
-        """Signs as this member and verifies others' signatures."""
-        return self.__context.signer
-
-    @property
-    def shows(self) -> dict[str, Any]:
-        """`status_fields` under its earlier name, which `/status` also uses."""
-        return self.status_fields
-
-    @shows.setter
-    def shows(self, fields: dict[str, Any]) -> None:
-        self.status_fields = fields
 
     def send(self, to: str | Iterable[str], kind: type[Message], *fields: object) -> None:
         """Sends a message to one or several recipients, which may include this member."""
@@ -243,9 +214,7 @@ class ProtocolRole(Generic[StateT]):
         if leader != self.leader:
             self.leader = leader
             relation = "leads" if leader == self.name else f"follows {leader}"
-            self._emit_event(
-                "Follows", f"{relation} in round {term}", term=term, leader=leader, weight="detail"
-            )
+            self.emit("Follows", f"{relation} in round {term}", term=term, leader=leader, weight="detail")
 
     def tick(self) -> None:
         """Does nothing; protocols with timers override it."""
@@ -255,48 +224,9 @@ class ProtocolRole(Generic[StateT]):
 
         The result includes the durable state only if that has changed.
         """
-        state = self._get_durable_state()
+        state = self.durable
         ready = Ready(None if state == self.__saved else state, self._messages, self._events)
         self.__saved = state
         self._messages = []
         self._events = []
         return ready
-
-    # This class uses `durable` and `emit` only through these, because Part has other names for them.
-
-    def _get_durable_state(self) -> StateT:
-        """Returns `durable`. `Part` overrides this method to use the attribute's earlier name."""
-        return self.durable
-
-    def _set_durable_state(self, state: StateT) -> None:
-        """Sets `durable`. `Part` overrides this method to use the attribute's earlier name."""
-        self.durable = state
-
-    def _emit_event(self, event: str, message: str, **fields: Any) -> None:
-        """Calls `emit`. `Part` overrides this method to use the earlier name, `tell`."""
-        self.emit(event, message, **fields)
-
-
-class Part(ProtocolRole[StateT]):
-    """ProtocolRole with its earlier names: `kept` for `durable`, and `tell` for `emit`.
-
-    Subclasses that were written with those may use the newer names for something else.
-    """
-
-    kept: StateT
-    tell = ProtocolRole.emit
-
-    def __init__(self, place: MemberContext, kept: StateT) -> None:
-        super().__init__(place, kept)
-
-    def _get_durable_state(self) -> StateT:
-        """Returns `kept`, the earlier name of `durable`."""
-        return self.kept
-
-    def _set_durable_state(self, state: StateT) -> None:
-        """Sets `kept`, the earlier name of `durable`."""
-        self.kept = state
-
-    def _emit_event(self, event: str, message: str, **fields: Any) -> None:
-        """Emits an event through `tell`, the earlier name of `emit`."""
-        self.tell(event, message, **fields)

@@ -25,7 +25,7 @@ def check_config(system: HostedSystem, config: GroupConfig, member: str) -> Grou
         raise ConfigError(f"tickMs is {config.tick_ms}; it must be at least 1")
     _check_rules(system, config, names)
     try:
-        system.parse_settings(config.settings or {}, group)
+        system.parse_settings(config.settings, group)
     except ValueError as error:
         raise ConfigError(f"settings: {error}") from error
     entry = config.members[names.index(member)]
@@ -53,7 +53,7 @@ def _check_rules(system: HostedSystem, config: GroupConfig, names: list[str]) ->
     """Raises ConfigError unless the rules to break exist, as well as the members that are to break them."""
     if config.break_rule is not None and config.break_rule not in system.rules:
         raise ConfigError(f"breakRule is {config.break_rule!r}; it must be one of {', '.join(system.rules)}")
-    for name, rule in (config.member_rules or {}).items():
+    for name, rule in config.member_rules.items():
         if name not in names:
             raise ConfigError(f"memberRules: {name!r} is not among the members ({', '.join(names)})")
         if rule not in system.rules:

@@ -37,11 +37,6 @@ class FinalState(NamedTuple):
     table: Mapping[Any, Any]
     fake: Fake | None
 
-    @property
-    def kept(self) -> Any:
-        """The earlier name of `durable`."""
-        return self.durable
-
 
 class Observer:
     """Sees everything and changes nothing. A system overrides the hooks that it needs."""
@@ -60,11 +55,9 @@ class Observer:
 
     def on_receive(self, member: str, message: Message) -> None:
         """Called before a member handles a message or a client's request."""
-        self.heard(member, message)
 
     def on_send(self, member: str, ready: Ready) -> None:
         """Called when a member produces state, messages or events."""
-        self.said(member, ready)
 
     def durable(self, member: str, state: Any) -> None:
         """Called when a new durable state is on disk."""
@@ -88,12 +81,6 @@ class Observer:
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
         """Called last: faults are healed, clients have stopped, and no member writes any more."""
-
-    def heard(self, member: str, message: Message) -> None:
-        """The earlier name of `on_receive`, kept for observers that override it."""
-
-    def said(self, member: str, ready: Ready) -> None:
-        """The earlier name of `on_send`, kept for observers that override it."""
 
 
 class Watched:

@@ -214,11 +214,6 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
     seed: int
     options: Options
 
-    def __init_subclass__(cls) -> None:
-        """Accepts `speech`, the earlier name of `formatter`."""
-        if "speech" in vars(cls):
-            cls.formatter = vars(cls)["speech"]
-
     def simulate(self, trace: Trace | None) -> SimulationOutcome:
         """Runs this case and returns its outcome."""
         return simulate(self.simulated, self.seed, self.options, self.plan, self.rule, trace)

@@ -73,7 +73,7 @@ class DurableState(msgspec.Struct, frozen=True):
     """A member's durable state."""
 
     view: int = 0
-    sent: tuple[Signed, ...] = msgspec.field(default=(), name="said")  # Stored under its earlier name.
+    sent: tuple[Signed, ...] = msgspec.field(default=(), name="said")  # Its name on disk.
     """The member's own statements in this view.
 
     If it forgot them in a crash, it could contradict them like a liar.
@@ -82,11 +82,6 @@ class DurableState(msgspec.Struct, frozen=True):
     """The PREPAREs of the last view in which it was prepared."""
     committed: Certificate = ()
     """The COMMITs that decided the value."""
-
-    @property
-    def said(self) -> tuple[Signed, ...]:
-        """The earlier name of `sent`."""
-        return self.sent
 
 
 class Settings(msgspec.Struct, frozen=True, rename="camel"):

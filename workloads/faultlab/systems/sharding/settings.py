@@ -45,7 +45,7 @@ def check_config(config: ShardsConfig, member: str) -> PeerAddress:
 
 def make_log_settings(config: ShardsConfig) -> SharedLogSettings:
     """Returns the settings of the log that a node's groups share."""
-    log_bytes = config.snapshot_log_bytes or SharedLogSettings().snapshot_bytes
+    log_bytes = config.snapshot_log_bytes
     return SharedLogSettings(max(log_bytes // _SEGMENTS_PER_LOG, _MIN_SEGMENT_BYTES), log_bytes)
 
 
@@ -58,6 +58,6 @@ def make_group_settings(config: ShardsConfig) -> RaftConfig:
         heartbeat_interval_ms=config.heartbeat_interval_ms,
         reads="follower",
         on_follower="redirect",
-        snapshot_log_bytes=make_log_settings(config).snapshot_bytes // _GROUP_LOGS_PER_LOG,
+        snapshot_log_bytes=config.snapshot_log_bytes // _GROUP_LOGS_PER_LOG,
         max_uncommitted_bytes=8 * 1024 * 1024,
     )

@@ -222,7 +222,7 @@ def test_members_that_tell_nothing_were_there_when_the_load_began(directory: Pat
 def test_the_load_of_a_store_in_shards_is_as_it_reported_it() -> None:
     sample = LoadSample({"n-0": 30.0, "n-1": 0.0}, {"shard 1": 30.0}, {"shard 1": "n-0"})
     load_seen = member(1, 1, "n-0", "LoadSeen", facts=sample.as_json(), weight="checkpoint")
-    spread = SYSTEMS["ShardedStore"].replay_view("id", 5, load_seen)
+    spread = SYSTEMS["ShardedStore"].display.replay_view("id", 5, load_seen)
     assert isinstance(spread, Spread)
     assert [(node.name, node.per_second, node.leads) for node in spread.nodes] == [
         ("n-0", 30, 1), ("n-1", 0, 0),
@@ -234,7 +234,7 @@ def test_the_load_of_a_store_in_shards_is_as_it_reported_it() -> None:
         sample, refused={"n-0": 12.0}, capacities={"n-0": 30.0}, hot_keys={"star": 0.8}, mitigator="act"
     )
     load_seen = member(2, 2, "n-0", "LoadSeen", facts=sample.as_json(), weight="checkpoint")
-    spread = SYSTEMS["ShardedStore"].replay_view("id", 6, load_seen)
+    spread = SYSTEMS["ShardedStore"].display.replay_view("id", 6, load_seen)
     assert isinstance(spread, Spread)
     assert [(node.refused_per_second, node.capacity) for node in spread.nodes] == [(12, 30), (0, None)]
     assert ([(hot.key, hot.share) for hot in spread.hot_keys], spread.mitigator) == ([("star", 0.8)], "act")

@@ -158,7 +158,7 @@ async def test_what_is_wrong_is_reported_with_what_to_write_and_passes_once_it_i
     await refused("HostNetwork", "run it without hostNetwork")
     external = lab.get("ExistingSystem", "guest")
     assert external is not None
-    assert SYSTEMS["ExistingSystem"].members(external) == (), "no fault may touch it"
+    assert SYSTEMS["ExistingSystem"].topology.members(external) == (), "no fault may touch it"
     lab.registry.delete("pods", NAMESPACE, "on-the-host", grace_seconds=0)
 
     own = {"app": "redis", "faultlab.dev/system-kind": "RaftCluster", "faultlab.dev/system-name": "demo"}

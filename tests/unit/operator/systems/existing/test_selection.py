@@ -74,7 +74,7 @@ def test_a_member_that_its_statefulset_is_about_to_make_is_still_a_member() -> N
     ]  # fmt: skip
     assert found[1].started_at == "2026-01-01T00:00:00Z", "of the container that serves clients"
     assert found[1].ports == ("2379 (client)", "2380")
-    selected = SYSTEMS["ExistingSystem"].selects
+    selected = SYSTEMS["ExistingSystem"].topology.selects
     assert selected is not None
     assert selected(MANIFEST, pod)
     assert selected(MANIFEST, maker)

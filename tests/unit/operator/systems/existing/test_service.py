@@ -62,11 +62,11 @@ async def test_pods_of_several_deployments_are_members_and_are_followed_when_rep
     shop = lab.get("ExistingSystem", "shop")
     assert shop is not None
     assert "leader" not in shop["status"]
-    assert {name: location.part for name, location in SYSTEM.places(shop).items()} == {
+    assert {name: location.part for name, location in SYSTEM.topology.places(shop).items()} == {
         "database-5d9c-bbbbb": "database",
         "web-5d9c-aaaaa": "web",
     }
-    (endpoint,) = SYSTEM.endpoints(SYSTEM.resource.parse(shop))
+    (endpoint,) = SYSTEM.clients.endpoints(SYSTEM.resource.parse(shop))
     assert (endpoint.host, endpoint.client_port) == ("shop", 80)
     assert lab.services.members.is_settled(KEY)
 

@@ -92,11 +92,11 @@ def test_a_cluster_is_ready_with_one_primary_for_each_shard(layout: dict[str, An
     (ready,) = (condition for condition in system.status.conditions if condition.type == "Ready")
     assert_mentions(ready.message, *says)
     assert (ready.status == "True") == (layout is WHOLE)
-    assert SYSTEM.speaks(system) == "redis-cluster"
+    assert SYSTEM.clients.speaks(system) == "redis-cluster"
 
 
 def test_faults_find_the_primary_and_the_replicas_of_a_shard() -> None:
-    members = Members(tuple(WHOLE), "b", SYSTEM.places(manifest_of(WHOLE)))
+    members = Members(tuple(WHOLE), "b", SYSTEM.topology.places(manifest_of(WHOLE)))
 
     def targets(**side: str) -> list[str]:
         return members_of(Side.model_validate(side), members, random.Random(1))
@@ -127,9 +127,9 @@ def test_the_report_section_follows_the_shard_that_the_fault_hit() -> None:
         for kind in ("invoke", "ok")
     ]
     run = SystemRun({}, (), (), [(5 * S, 10 * S)], events, pair_events(history), [{"a"}])
-    section = SYSTEM.account(run)
+    section = SYSTEM.display.account(run)
     assert section.headline == (Mentioning("c took over from a", "shard-0", "2.0 s"),)
     assert section.failover == (3000, Mentioning("new primary", "shard-0"))
     assert [election.subject for election in section.elections or ()] == ["a", "c"]
-    stuck = SYSTEM.account(run._replace(events=events[:2]))
+    stuck = SYSTEM.display.account(run._replace(events=events[:2]))
     assert stuck.failover == (None, Mentioning("nobody", "from a", "shard-0"))

@@ -50,7 +50,7 @@ def test_every_pod_but_the_dashboard_is_a_member_so_that_faults_can_name_it() ->
             pods.add(name)
         elif "replicas" in child.get("spec", {}):
             pods |= {f"{name}-{index}" for index in range(child["spec"]["replicas"])}
-    members = SYSTEM.members(manifest())
+    members = SYSTEM.topology.members(manifest())
     assert pods == {*members, "cmp-locust-0"}
     assert "cmp-locust-0" not in members
     assert len(members) == 1 + (1 + 5 + 3 + 3) + 4 * 2
@@ -93,7 +93,9 @@ def test_the_status_says_of_each_lock_what_the_guard_counted() -> None:
     guard = LocksStatus(system="guard", member="cmp-guard-0", ready=True, shows=shows)
     clients = LocksStatus(system="locks", member="cmp-redis-clients", backend="redis", acquire_p50_ms=1.5)
     views = {status.member: MemberView(status.member, True, status) for status in (guard, clients)}
-    pods = dict.fromkeys(SYSTEM.members(manifest(backends=[{"type": "redis"}, {"type": "etcd"}])), True)
+    pods = dict.fromkeys(
+        SYSTEM.topology.members(manifest(backends=[{"type": "redis"}, {"type": "etcd"}])), True
+    )
     status = build_comparison_status(made, pods, views, None, NOW)
     assert has_condition(status.conditions, "Ready")
     redis, etcd = status.backends
@@ -220,7 +222,7 @@ def test_a_crowd_that_grows_is_reported_step_by_step() -> None:
     operations += [asked(turn % 11, f"{turn}", 3000 + turn * 10, 11) for turn in range(90)]
     operations.append(asked(10, "long after", 3900, 11, waits_ms=5000))
     run = SystemRun({"steps": steps}, ("redis", "raft"), (), (), (), operations)
-    (table,) = SYSTEM.account(run).tables
+    (table,) = SYSTEM.display.account(run).tables
     assert table.rows == (
         ("redis", "1", "not seen", "", "", "", ""),
         ("redis", "11", "not seen", "", "", "", ""),

@@ -34,7 +34,7 @@ async def test_a_group_becomes_ready_with_a_pod_for_each_member_that_its_program
     group = lab.get("PaxosGroup", "demo")
     assert group is not None
 
-    names = SYSTEMS["PaxosGroup"].members(group)
+    names = SYSTEMS["PaxosGroup"].topology.members(group)
 
     assert names == (
         "demo-proposer-0",
@@ -114,4 +114,4 @@ def test_two_values_are_proof_whoever_has_learned_them() -> None:
 )
 def test_a_run_reports_what_was_chosen(values: tuple[str, ...], expected: Mentioning) -> None:
     events = [learned(f"m{number}", value) for number, value in enumerate(values)]
-    assert SYSTEMS["PaxosGroup"].account(SystemRun({}, (), (), (), events, ())).story == (expected,)
+    assert SYSTEMS["PaxosGroup"].display.account(SystemRun({}, (), (), (), events, ())).story == (expected,)

@@ -110,7 +110,9 @@ async def test_a_store_becomes_ready_and_reports_what_the_directorys_leader_know
     assert written.partitioning.split_points == ("g", "n")
     store_manifest = lab.get("ShardedStore", "demo")
     assert store_manifest is not None
-    assert SYSTEMS["ShardedStore"].members(store_manifest) == tuple(f"demo-{index}" for index in range(4))
+    assert SYSTEMS["ShardedStore"].topology.members(store_manifest) == tuple(
+        f"demo-{index}" for index in range(4)
+    )
 
 
 @pytest.mark.slow

@@ -20,8 +20,6 @@ def test_the_log_size_bounds_the_shared_log_and_each_shards_own(spec, sizes) -> 
     config = build_shards_config(store, build_store_settings(store, 4), ["demo-0"])
     log = make_log_settings(config)
     assert (log.snapshot_bytes, log.segment_bytes, make_group_settings(config).snapshot_log_bytes) == sizes
-    # An unknown field would stop older images, and any new field would restart the nodes.
-    assert (b"snapshotLogBytes" in msgspec.json.encode(config)) == bool(spec)
 
 
 @pytest.mark.parametrize(("mitigator", "sent"), [({}, None), ({"cacheMode": "ttl"}, "ttl")])

@@ -41,11 +41,10 @@ def test_only_the_needed_roles_run_and_members_accept_their_configuration(spec, 
     assert check_config(SYSTEM, config, "shop-orders-0").role == "orders"
 
 
-def test_concurrency_reaches_the_members_only_if_it_is_set_so_that_an_earlier_image_still_starts():
+def test_concurrency_reaches_the_members():
     def settings(**spec):
         return msgspec.json.decode(children(**spec)[0]["config.json"], type=GroupConfig).settings
 
-    assert "concurrency" not in settings()
     assert settings(consumers={"concurrency": 1})["concurrency"] == 1
 
 

@@ -3,7 +3,6 @@
 import asyncio
 import time
 from contextlib import AsyncExitStack, asynccontextmanager
-from random import Random
 
 import pytest
 from redis.asyncio import Redis
@@ -12,7 +11,6 @@ from redis.exceptions import ResponseError
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.runtime.errors import ConfigError
 from faultlab.runtime.hosted.member import HostedMember
-from faultlab.runtime.hosted.protocol import MemberContext, Part
 from faultlab.runtime.hosted.settings import check_config
 from faultlab.runtime.hosted.signing import Signer
 
@@ -96,20 +94,3 @@ def test_a_signature_binds_the_signer_and_the_data():
     assert other.verify("a", b"yes", signature)
     assert not other.verify("a", b"no", signature)
     assert not other.verify("a", b"no", other.sign(b"no"))
-
-
-def test_a_protocol_written_for_a_release_keeps_its_own_attributes():
-    class Old(Part):
-        settings = "mine"
-
-        def __init__(self, place, kept):
-            super().__init__(place, kept)
-            self.me, _, _, _ = place
-            self.table, self.shows = [], {"keys": 1}
-
-        def clock(self):
-            return 7
-
-    old = Old(MemberContext("a", {}, Random(1)), None)
-    assert (old.me, old.settings, old.table, old.clock(), old.shows) == ("a", "mine", [], 7, {"keys": 1})
-    assert old.ready() == (None, [], [])

@@ -90,15 +90,15 @@ class Group:
         return list(ready.messages)
 
     def evidence(self, lie: str, liar: str) -> str | None:
-        statuses = {name: {"shows": member.shows} for name, member in self.members.items()}
-        return SYSTEM.lies[lie](liar, [liar], len(self.names), statuses)
+        statuses = {name: {"shows": member.status_fields} for name, member in self.members.items()}
+        return SYSTEM.topology.lies[lie](liar, [liar], len(self.names), statuses)
 
     def fork(self) -> str | None:
         finding = get_declaration("honestMembersAgree").by.run(self.events)[1]
         return finding and finding[0]
 
     def story(self) -> str:
-        return " ".join(SYSTEM.account(SystemRun(self.spec, (), (), (), self.events, ())).story)
+        return " ".join(SYSTEM.display.account(SystemRun(self.spec, (), (), (), self.events, ())).story)
 
 
 @pytest.mark.parametrize("size", range(4, 11))
@@ -116,7 +116,7 @@ def test_a_client_believes_a_value_from_two_of_four_and_nothing_from_three() -> 
 
 
 @pytest.mark.parametrize("liar", ["m-0", "m-2"])
-@pytest.mark.parametrize("lie", SYSTEM.lies)
+@pytest.mark.parametrize("lie", SYSTEM.topology.lies)
 def test_one_liar_of_four_changes_nothing_and_only_its_own_lie_is_found(lie: str, liar: str) -> None:
     group = Group()
     group.lie(lie, liar)
@@ -125,13 +125,13 @@ def test_one_liar_of_four_changes_nothing_and_only_its_own_lie_is_found(lie: str
 
     assert [answers[name] for name in group.names if name != liar] == [b"tea"] * 3
     assert group.fork() is None
-    assert [(kind, name) for kind in SYSTEM.lies for name in group.names if group.evidence(kind, name)] == [
-        (lie, liar)
-    ]
+    assert [
+        (kind, name) for kind in SYSTEM.topology.lies for name in group.names if group.evidence(kind, name)
+    ] == [(lie, liar)]
     assert ("view change" in group.story()) == ((lie, liar) == ("silent", "m-0"))
 
 
-@pytest.mark.parametrize("lie", SYSTEM.lies)
+@pytest.mark.parametrize("lie", SYSTEM.topology.lies)
 def test_a_lie_after_the_decision_is_found_too_and_ends(lie: str) -> None:
     group = Group()
     group.ask(b"tea")

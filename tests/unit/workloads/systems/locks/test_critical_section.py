@@ -82,7 +82,7 @@ def test_the_guard_reports_the_time_left_on_each_valid_lease() -> None:
     section.enter("etcd", "valid", "2")
     section.now += 0.25
     section.guard.tick()
-    assert section.guard.shows["etcd"]["leasesLeftMs"] == {"valid": 750}
+    assert section.guard.status_fields["etcd"]["leasesLeftMs"] == {"valid": 750}
 
 
 def test_a_late_write_is_reported_with_the_tokens_that_were_compared() -> None:
@@ -154,7 +154,7 @@ def test_a_lock_is_unavailable_while_nobody_gets_it_even_if_it_is_held() -> None
 
     def available() -> float:
         section.guard.tick()
-        percent = section.guard.shows["x"]["availablePercent"]
+        percent = section.guard.status_fields["x"]["availablePercent"]
         assert isinstance(percent, float)
         return percent
 
@@ -184,7 +184,7 @@ def test_an_overlap_ends_when_either_holder_leaves_or_its_lease_runs_out(leaves:
     section.guard.tick()
     section.ask("CLOCK")
     assert section.events == ["Overlap", "Evidence", "OverlapEnded"]
-    assert list(section.guard.shows["x"]["holders"]) == ["a" if leaves == "b" else "b"]
+    assert list(section.guard.status_fields["x"]["holders"]) == ["a" if leaves == "b" else "b"]
 
 
 def test_a_restarted_guard_does_not_judge_the_write_of_a_holder_that_entered_before() -> None:
@@ -243,7 +243,7 @@ def test_a_killed_holder_makes_the_lock_unavailable_and_then_returns() -> None:
     assert section.events == ["LockRecovered", "HolderReturned"]
     assert section.last_event.facts == Recovery("redlock", 2500)
     section.guard.tick()
-    assert section.guard.shows["redlock"]["superseded"] == []
+    assert section.guard.status_fields["redlock"]["superseded"] == []
 
 
 def test_a_restarted_client_does_not_overlap_with_itself() -> None:
