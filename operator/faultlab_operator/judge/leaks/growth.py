@@ -69,13 +69,17 @@ class UsageComparison:
         tolerance = entry.tolerance or Tolerance()
         try:
             drain_timeout = Duration(entry.drain_timeout) if entry.drain_timeout else DEFAULT_DRAIN_TIMEOUT
-            self._tolerances = {
-                Resource.MEMORY: int(parse_quantity(tolerance.memory)) if tolerance.memory else None,
-                Resource.FILE_DESCRIPTORS: tolerance.file_descriptors,
-                Resource.THREADS: tolerance.threads,
-            }
         except ValueError as error:
             raise SpecError(f"expect noLeaks: {error}") from error
+        try:
+            memory = int(parse_quantity(tolerance.memory)) if tolerance.memory else None
+        except ValueError as error:
+            raise SpecError(f"expect noLeaks: {tolerance.memory!r} is not a size such as 64Mi") from error
+        self._tolerances = {
+            Resource.MEMORY: memory,
+            Resource.FILE_DESCRIPTORS: tolerance.file_descriptors,
+            Resource.THREADS: tolerance.threads,
+        }
         self.drain_expired = self.end_ns - self.healed_ns >= drain_timeout.ms * NS_PER_MS
         self.containers: list[ContainerUsage] = []
         """The containers that the entry selects, except those that ended well before the first fault."""
