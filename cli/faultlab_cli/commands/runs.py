@@ -366,7 +366,7 @@ def check(
             help="Consistency model: linearizable (default), sequential, causalConvergence, causalMemory, "
             "causal, session, readYourWrites, monotonicReads, monotonicWrites, writesFollowReads, eventual, "
             "readAtomic, readCommitted. Elle's isolation levels: strictSerializable (default for "
-            "transactions), serializable, snapshotIsolation, read-committed (weaker than readCommitted), "
+            "transactions), serializable, snapshotIsolation, adyaReadCommitted (weaker than readCommitted), "
             "readUncommitted, their strong and strong session forms, or all. With this option --model may be "
             "omitted.",
         ),

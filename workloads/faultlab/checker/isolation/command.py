@@ -35,16 +35,6 @@ DEFAULT: Final = "strictSerializable"
 """Elle's default, and what linearizability means for transactions."""
 _FIRST_EVENTS: Final = 10_000
 """Enough to tell whether a history has transactions."""
-_NOTES: Final = {
-    "read-committed": (
-        "read-committed is Elle's level; readCommitted also forbids going back within a transaction, "
-        "and includes session order"
-    ),
-    "repeatable-read": (
-        "repeatable-read is Adya's level, which without predicates is serializable; what PostgreSQL calls "
-        "REPEATABLE READ is snapshotIsolation"
-    ),
-}
 
 
 @pause_garbage_collector()
@@ -112,8 +102,11 @@ def format_result(result: IsolationResult, requested_level: str | None = None) -
     text = [f"{result.result}: {result.message} ({result.consistency}, {result.elapsed_ms / 1000:.2f} s)"]
     if requested_level is None:
         text.append(f"Note: these are {result.model} transactions; --consistency all checks every level.")
-    elif note := _NOTES.get(requested_level) or _NOTES.get(result.consistency):
-        text.append(f"Note: {note}.")
+    elif requested_level == "repeatable-read":
+        text.append(
+            "Note: repeatable-read is Adya's level, which without predicates is serializable; what "
+            "PostgreSQL calls REPEATABLE READ is snapshotIsolation."
+        )
     if result.consistency == ALL:
         text += ["", *_format_level_table(result)]
     for anomaly in result.anomalies:

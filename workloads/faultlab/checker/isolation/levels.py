@@ -53,9 +53,9 @@ _LEVELS: Final = (
         ("read-uncommitted", "PL-1"),
     ),
     Level(
-        "read-committed", Rule.FLOW, Order.NONE,
+        "adyaReadCommitted", Rule.FLOW, Order.NONE,
         "Did transactions read only what others had committed?",
-        ("PL-2",),
+        ("read-committed", "PL-2"),
     ),
     Level(
         "snapshotIsolation", Rule.SNAPSHOT, Order.NONE,

@@ -1,7 +1,7 @@
 """The values that `--consistency` accepts, and the nearest model to suggest for other values.
 
 Elle's names are those of its `consistency_model.clj`. Such a name is accepted only if a level here means the
-same.
+same, and if it cannot be mistaken for another model's name.
 """
 
 from difflib import get_close_matches
@@ -26,7 +26,11 @@ _NEAREST: Final = {
     **dict.fromkeys(("update-serializable", "PL-3U", "view-serializable", "1SR"), "serializable"),
 }
 """Maps each of Elle's models that is not checked here to the nearest one that is."""
-_KNOWN: Final = ("linearizable", *CONSISTENCY_MODELS, *SPELLINGS, ALL)
+_AMBIGUOUS: Final = "read-committed"
+"""Elle's name for a level that is weaker than the model `readCommitted`."""
+ACCEPTED: Final = tuple(
+    name for name in ("linearizable", *CONSISTENCY_MODELS, *SPELLINGS, ALL) if name != _AMBIGUOUS
+)
 
 
 def validate_consistency_name(name: str) -> str:
@@ -35,11 +39,16 @@ def validate_consistency_name(name: str) -> str:
     Raises UnknownModelError for any other name, with a suggestion if one is near.
     """
     name = name.removeprefix(":")
-    if name in _KNOWN:
+    if name in ACCEPTED:
         return name
+    if name == _AMBIGUOUS:
+        raise UnknownModelError(
+            f"{name} is ambiguous: write adyaReadCommitted for Elle's level (PL-2), or readCommitted, which "
+            "also forbids going back within a transaction, and includes session order"
+        )
     if name in _NEAREST:
         raise UnknownModelError(f"Elle's {name} is not checked here; the nearest is {_NEAREST[name]}")
-    by_lower_case = {known.lower(): known for known in _KNOWN}
+    by_lower_case = {known.lower(): known for known in ACCEPTED}
     close = get_close_matches(name.lower(), by_lower_case, n=1, cutoff=0.75)
     guess = f" (did you mean {by_lower_case[close[0]]}?)" if close else ""
     raise UnknownModelError(

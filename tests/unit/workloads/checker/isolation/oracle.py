@@ -52,7 +52,7 @@ def _extends(done: list[Operation], states: list[State], rest: list[Operation], 
 
 
 def _may_commit(op: Operation, done: list[Operation], states: list[State], level: str) -> bool:
-    if level.endswith("read-committed"):
+    if level.endswith(("read-committed", "ReadCommitted")):
         visible = list(states)
         for f, key, value in _steps(op):
             if f != "r":

@@ -11,6 +11,8 @@ from faultlab.checker.cli import run
 from faultlab.checker.consistency.check import check_consistency
 from faultlab.checker.isolation import check_isolation, command
 from faultlab.checker.isolation.command import check_file
+from faultlab.checker.isolation.levels import SPELLINGS
+from faultlab.checker.isolation.names import ACCEPTED
 from faultlab.checker.isolation.reading import read_regular_file
 from faultlab.history import Event, HistoryReader, limits, pair_events, write_events
 
@@ -20,6 +22,7 @@ from tests.unit.workloads.checker.isolation.test_against_oracle import SEEDS
 
 SKEW = "[:r :x nil] [:append :y 1]", "[:r :y nil] [:append :x 1]"
 FRACTURED = "[:w :x 1] [:w :y 1]", "[:r :x nil] [:r :y 1]"
+GOING_BACK = "[:w :x 1] [:w :y 1]", "[:r :x 1] [:r :y nil]"
 G0 = "[:append :a 1] [:append :b 1]", "[:append :a 2] [:append :b 2]", "[:r :a [1 2]]", "[:r :b [2]]"
 
 
@@ -29,7 +32,9 @@ G0 = "[:append :a 1] [:append :b 1]", "[:append :a 2] [:append :b 2]", "[:r :a [
         (SKEW, "list-append", "serializable", 1, ["G2-item (write skew)"]),
         (SKEW, "mixed", "snapshot-isolation", 0, ["valid"]),
         (SKEW, "mixed", "all", 1, ["snapshotIsolation               valid"]),
-        (SKEW, "mixed", "read-committed", 0, ["readCommitted also forbids"]),
+        (GOING_BACK, "mixed", "adyaReadCommitted", 0, ["valid"]),
+        (GOING_BACK, "mixed", "PL-2", 0, ["valid", "adyaReadCommitted"]),
+        (GOING_BACK, "mixed", "readCommitted", 1, ["invalid"]),
         (SKEW, "mixed", "repeatable-read", 1, ["PostgreSQL calls REPEATABLE READ is snapshotIsolation"]),
         (SKEW, "mixed", ":strong-session-read-committed", 0, ["valid"]),
         (SKEW, "mixed", "serializable", 1, ["#1", "x = null", "missed", 1, "#2"]),
@@ -80,6 +85,19 @@ def judged(folder: Path, text: str, model: str | None = None, level: str | None 
     out = io.StringIO()
     run(folder / "history", model, None, True, out, consistency=level)
     return json.loads(out.getvalue())
+
+
+@pytest.mark.parametrize("name", ["read-committed", ":read-committed"])
+def test_elles_read_committed_is_refused_with_both_names_that_it_may_mean(tmp_path: Path, name: str) -> None:
+    error = judged(tmp_path, edn("[[:w :x 1]]"), level=name)["error"]
+    assert_mentions(error, "ambiguous", "adyaReadCommitted", "or readCommitted")
+
+
+def test_names_that_differ_only_in_case_and_hyphens_are_one_model() -> None:
+    models: dict[str, object] = {}
+    for name in ACCEPTED:
+        model = SPELLINGS.get(name, name)
+        assert models.setdefault(name.replace("-", "").lower(), model) == model, name
 
 
 def edn(*values: str) -> str:

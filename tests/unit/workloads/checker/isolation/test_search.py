@@ -58,7 +58,7 @@ def test_an_ambiguous_read_is_an_anomaly_only_if_every_write_is_ruled_out(read_a
 
 def test_what_needs_no_search_is_decided_without_time() -> None:
     found = check_isolation(in_turn(("w", 1), ("w", 2), ("r", 1)), "strictSerializable", time_limit_s=0)
-    assert found.levels["read-committed"] == "valid"
+    assert found.levels["adyaReadCommitted"] == "valid"
 
 
 @pytest.mark.slow
