@@ -7,7 +7,7 @@ removed keeps running for inspection.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from faultlab_embedded.controllers.runtime import (
@@ -19,9 +19,7 @@ from faultlab_embedded.controllers.runtime import (
 )
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.label_selectors import matches_selector
-from faultlab_kube.objects import get_labels
-
-Object = Mapping[str, Any]
+from faultlab_kube.objects import Object, get_labels
 
 
 def adopt_and_release(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Any
 
 from faultlab_embedded.controllers import pods
@@ -11,9 +11,8 @@ from faultlab_embedded.controllers.runtime import Key, Source, get_controller_of
 from faultlab_embedded.schema.times import now_rfc3339
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.label_selectors import matches_selector
-from faultlab_kube.objects import get_labels, get_status
+from faultlab_kube.objects import Object, get_labels, get_status
 
-Object = Mapping[str, Any]
 RESOURCE = "poddisruptionbudgets.policy"
 _SCALABLE_RESOURCES = {
     "StatefulSet": "statefulsets.apps",

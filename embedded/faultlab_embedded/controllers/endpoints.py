@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Any
 
 from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.runtime import Key, Source, build_owner_reference, map_to_self
 from faultlab_embedded.kinds.podspec import resolve_service_port
 from faultlab_embedded.store.registry import Registry
-from faultlab_kube.objects import format_labels, get_labels, get_status
-
-Object = Mapping[str, Any]
+from faultlab_kube.objects import Object, format_labels, get_labels, get_status
 
 
 class EndpointsReconciler:

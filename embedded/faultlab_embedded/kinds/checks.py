@@ -17,13 +17,11 @@ _PORT_CHARS = re.compile(r"[-a-z0-9]+")
 _LOWER_CASE_LETTER = re.compile(r"[a-z]")
 
 
-def check_at_least(field: str, value: Any, minimum: int = 0) -> list[FieldError]:
-    """Checks that a number, if given, is not below `minimum`."""
-    if value is None or value >= minimum:
+def check_not_negative(field: str, value: Any) -> list[FieldError]:
+    """Checks that a number, if given, is not negative."""
+    if value is None or value >= 0:
         return []
-    if minimum == 0:
-        return [FieldError.invalid(field, value, "must be greater than or equal to 0")]
-    return [FieldError.invalid(field, value, f"must be greater than or equal to {minimum}")]
+    return [FieldError.invalid(field, value, "must be greater than or equal to 0")]
 
 
 def check_one_of(
@@ -59,7 +57,7 @@ def check_port_name(field: str, value: str) -> list[FieldError]:
 def check_int_or_percent(field: str, value: object, *, maximum: int | None = 100) -> list[FieldError]:
     """Checks that a value is a non-negative integer, or a percentage of at most `maximum`."""
     if isinstance(value, int):
-        return check_at_least(field, value)
+        return check_not_negative(field, value)
     text = str(value)
     if not (text.endswith("%") and text[:-1].isdigit()):
         detail = (

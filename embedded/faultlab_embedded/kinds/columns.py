@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from faultlab_embedded.kinds.ages import format_age, format_duration
+from faultlab_embedded.kinds.conditions import get_condition
 from faultlab_embedded.kinds.podcolumns import format_pod_ready, format_pod_restarts, format_pod_status
 from faultlab_embedded.schema.jsonpath import find_all
 from faultlab_embedded.store.strategy import Object
@@ -176,11 +177,9 @@ def _format_slice_endpoints(obj: Object) -> str:
 
 def _format_node_status(obj: Object) -> str:
     """Returns Ready, NotReady or Unknown, followed by ",SchedulingDisabled" for a cordoned node."""
-    conditions = obj.get("status", {}).get("conditions") or []
-    ready = [condition["status"] for condition in conditions if condition["type"] == "Ready"]
     state = "Unknown"
-    if ready:
-        state = "Ready" if ready[0] == "True" else "NotReady"
+    if ready := get_condition(obj, "Ready"):
+        state = "Ready" if ready["status"] == "True" else "NotReady"
     return f"{state},SchedulingDisabled" if obj.get("spec", {}).get("unschedulable") else state
 
 

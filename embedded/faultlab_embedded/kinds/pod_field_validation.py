@@ -9,6 +9,7 @@ import re
 from typing import Any
 
 from faultlab_embedded.kinds.checks import check_one_of
+from faultlab_embedded.kinds.podspec import FILE_VOLUME_TYPES
 from faultlab_embedded.schema import quantity
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
@@ -28,7 +29,6 @@ _ENV_RESOURCES = (
     "requests.memory",
 )
 _RESOURCES = ("cpu", "memory", "ephemeral-storage")
-_FILE_VOLUME_TYPES = ("configMap", "secret", "projected", "downwardAPI")
 _MAX_INT32 = 2**31 - 1
 
 
@@ -117,7 +117,7 @@ def check_files(volume: Object, path: str) -> list[FieldError]:
     limit.
     """
     errors: list[FieldError] = []
-    for kind in _FILE_VOLUME_TYPES:
+    for kind in FILE_VOLUME_TYPES:
         source = volume.get(kind)
         if source is None:
             continue

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from faultlab_embedded.kinds.checks import (
-    check_at_least,
+    check_not_negative,
     check_one_of,
     check_port_name,
     check_port_number,
@@ -255,7 +255,7 @@ def _check_probe(probe: Object, path: str, *, needs_single_success: bool) -> lis
         "successThreshold",
         "failureThreshold",
     ):
-        errors += check_at_least(f"{path}.{name}", probe.get(name))
+        errors += check_not_negative(f"{path}.{name}", probe.get(name))
     if needs_single_success and probe.get("successThreshold") not in (None, 1):
         errors.append(FieldError.invalid(f"{path}.successThreshold", probe["successThreshold"], "must be 1"))
     for name in ("httpGet", "tcpSocket"):

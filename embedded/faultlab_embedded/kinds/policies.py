@@ -3,7 +3,12 @@
 from __future__ import annotations
 
 from faultlab_embedded.kinds.base import BuiltinStrategy
-from faultlab_embedded.kinds.checks import check_at_least, check_immutable, check_int_or_percent, check_one_of
+from faultlab_embedded.kinds.checks import (
+    check_immutable,
+    check_int_or_percent,
+    check_not_negative,
+    check_one_of,
+)
 from faultlab_embedded.store import names
 from faultlab_embedded.store.errors import FieldError
 from faultlab_embedded.store.strategy import Object
@@ -63,7 +68,7 @@ class LeaseStrategy(BuiltinStrategy):
         errors: list[FieldError] = []
         if seconds is not None and seconds <= 0:
             errors.append(FieldError.invalid("spec.leaseDurationSeconds", seconds, "must be greater than 0"))
-        return errors + check_at_least("spec.leaseTransitions", spec.get("leaseTransitions"))
+        return errors + check_not_negative("spec.leaseTransitions", spec.get("leaseTransitions"))
 
 
 class RoleStrategy(BuiltinStrategy):

@@ -8,9 +8,9 @@ from typing import ClassVar
 from faultlab_embedded.kinds import podspec
 from faultlab_embedded.kinds.base import BuiltinStrategy
 from faultlab_embedded.kinds.checks import (
-    check_at_least,
     check_immutable,
     check_int_or_percent,
+    check_not_negative,
     check_one_of,
     check_selector_and_template,
 )
@@ -75,7 +75,7 @@ class _WorkloadStrategy(BuiltinStrategy):
             no_deadline_kind=self.deadline_error_kind,
         )
         for field in ("replicas", "minReadySeconds", "revisionHistoryLimit"):
-            errors += check_at_least(f"spec.{field}", spec.get(field))
+            errors += check_not_negative(f"spec.{field}", spec.get(field))
         errors += self.check_spec(spec)
         if old is not None and self.has_immutable_selector:
             errors += check_immutable("spec.selector", spec.get("selector"), old["spec"].get("selector"))
@@ -122,7 +122,7 @@ class StatefulSetStrategy(_WorkloadStrategy):
         for field, value in spec["persistentVolumeClaimRetentionPolicy"].items():
             where = f"spec.persistentVolumeClaimRetentionPolicy.{field}"
             errors += check_one_of(where, value, ("Retain", "Delete"))
-        errors += check_at_least("spec.ordinals.start", (spec.get("ordinals") or {}).get("start"))
+        errors += check_not_negative("spec.ordinals.start", (spec.get("ordinals") or {}).get("start"))
         if spec.get("serviceName"):
             errors += names.check_dns_label("spec.serviceName", spec["serviceName"])
         volume_count = len(spec["template"]["spec"].get("volumes") or ())
@@ -176,16 +176,16 @@ def _check_set_strategy(strategy: Object) -> list[FieldError]:
     if kind != "RollingUpdate":
         text = "must be 'RollingUpdate' or 'OnDelete'"
         return [FieldError.invalid(where, {"Type": kind, "RollingUpdate": go_value}, text)]
-    return check_at_least(f"{where}.rollingUpdate.partition", (rolling or {}).get("partition"))
+    return check_not_negative(f"{where}.rollingUpdate.partition", (rolling or {}).get("partition"))
 
 
 def _check_set_status(status: Object) -> list[FieldError]:
     """Returns errors for counts in a StatefulSet's status that are negative or inconsistent."""
     replicas = status.get("replicas", 0)
     replica_counts = ("readyReplicas", "currentReplicas", "updatedReplicas")
-    errors = check_at_least("status.replicas", replicas)
+    errors = check_not_negative("status.replicas", replicas)
     for field in (*replica_counts, "availableReplicas", "observedGeneration", "collisionCount"):
-        errors += check_at_least(f"status.{field}", status.get(field))
+        errors += check_not_negative(f"status.{field}", status.get(field))
     for field in (*replica_counts, "availableReplicas"):
         value = status.get(field, 0)
         if value > replicas:
@@ -349,8 +349,8 @@ class JobStrategy(BuiltinStrategy):
             detail = 'valid values: "OnFailure", "Never"'
             errors.append(FieldError.required("spec.template.spec.restartPolicy", detail))
         for field in ("parallelism", "completions", "backoffLimit", "ttlSecondsAfterFinished"):
-            errors += check_at_least(f"spec.{field}", spec.get(field))
-        errors += check_at_least("spec.activeDeadlineSeconds", spec.get("activeDeadlineSeconds"))
+            errors += check_not_negative(f"spec.{field}", spec.get(field))
+        errors += check_not_negative("spec.activeDeadlineSeconds", spec.get("activeDeadlineSeconds"))
         errors += check_one_of("spec.completionMode", spec["completionMode"], ("NonIndexed", "Indexed"))
         if old is None:
             return errors + _check_failure_policy(spec)

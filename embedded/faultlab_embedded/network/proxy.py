@@ -18,13 +18,13 @@ from faultlab_embedded.network.services import (
     Backend,
     Forward,
     Key,
-    Object,
     assign_addresses,
     build_forwards,
     get_key,
     is_draining,
 )
 from faultlab_embedded.node.runtime import syscalls as sc
+from faultlab_kube.objects import Object
 
 _RETRY_S = 1.0
 log = logging.getLogger(__name__)

@@ -9,12 +9,12 @@ import base64
 import math
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
 
+from faultlab_embedded.kinds.podspec import list_all_containers
 from faultlab_embedded.node.node_object import get_capacity
 from faultlab_embedded.schema import quantity
+from faultlab_kube.objects import Object
 
-Object = Mapping[str, Any]
 Lookup = Callable[[str, str], Object | None]
 """Looks up (`configmaps` or `secrets`, name) in the pod's namespace. Returns the object or None."""
 
@@ -71,7 +71,7 @@ def resolve_resource_ref(pod: Object, container: Object, reference: Object) -> s
     node's capacity is the limit.
     """
     if container_name := reference.get("containerName"):
-        containers = (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))
+        containers = list_all_containers(pod["spec"])
         container = next((candidate for candidate in containers if candidate["name"] == container_name), {})
     kind, _, name = str(reference.get("resource", "")).partition(".")
     amounts = (container.get("resources") or {}).get(kind) or {}

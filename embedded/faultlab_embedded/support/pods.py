@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from faultlab_embedded.kinds.podspec import list_all_containers
@@ -24,7 +25,7 @@ def _get_pod_spec(use: FieldUse) -> Object:
     return next(parent for parent in reversed(use.parents) if "containers" in parent)
 
 
-def _get_affected_containers(use: FieldUse) -> list[Object]:
+def _get_affected_containers(use: FieldUse) -> Sequence[Object]:
     """Returns the container that a field belongs to, or all containers if the field is the pod's."""
     spec = _get_pod_spec(use)
     containers = list_all_containers(spec)
