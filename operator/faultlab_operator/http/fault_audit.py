@@ -3,7 +3,6 @@
 import asyncio
 from typing import Final
 
-import msgspec
 from aiohttp import web
 
 from faultlab_chaos.contract.wire import Leftover, NodeAudit, SearchFailure
@@ -12,6 +11,7 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.leases import OWNER, make_run_owner
 from faultlab_operator.faults.state import FaultIndex, is_healing, is_wanted
+from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.services import Services
 
 MIN_INTERVAL_S: Final = 1.0
@@ -42,7 +42,7 @@ class FaultAudit:
             await asyncio.sleep(max(0.0, self._next_at - clock.monotonic()))
             nodes = await asyncio.gather(*map(self.audit, self._agents.list_nodes()))
             self._next_at = clock.monotonic() + MIN_INTERVAL_S
-        return web.Response(body=msgspec.json.encode(nodes), content_type="application/json")
+        return make_json_response(nodes)
 
     async def audit(self, node: str) -> NodeAudit:
         """Classifies a node's injections as active or left over, and lists its missing capabilities.

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Iterator
 from typing import Final
 
-import msgspec
 from aiohttp import web
 
 from faultlab_chaos.contract.support import ClusterSupport, FaultSupport, NodeSupport, State
@@ -16,6 +15,7 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.missing_agent import NOT_READY, Explanation, explain_missing_agent, is_not_ready
 from faultlab_operator.faults.target_selection import find_missing_capability
+from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.services import Services
 
 MAX_REQUESTS: Final = 32
@@ -44,7 +44,7 @@ class FaultSupportReport:
 
     async def _get(self, _request: web.Request) -> web.Response:
         """Serves the result of `report` as JSON."""
-        return web.Response(body=msgspec.json.encode(await self.report()), content_type="application/json")
+        return make_json_response(await self.report())
 
     async def report(self) -> ClusterSupport:
         """Returns which faults each node supports.

@@ -20,6 +20,7 @@ from yarl import URL
 from faultlab.contract.addresses import format_url_host
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab.contract.web_ui import TOKEN_HEADER
+from faultlab.text import format_error
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.core.cache import Object
 from faultlab_operator.http.access import OPEN_LOCUST_PATHS, require_token
@@ -131,7 +132,7 @@ class LocustProxy:
                 allow_redirects=False,
             )
         except (aiohttp.ClientError, TimeoutError, OSError, ValueError) as error:
-            reason = str(error) or type(error).__name__
+            reason = format_error(error)
             raise web.HTTPBadGateway(
                 text=f"load pod {name} does not answer ({reason}); it may be gone\n"
             ) from error

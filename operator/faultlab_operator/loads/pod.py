@@ -37,13 +37,17 @@ from faultlab.contract.ports import LOCUST_PORT
 from faultlab.contract.responses import NO_RESPONSE_BODIES
 from faultlab.contract.timeouts import TIMEOUTS, Timeouts
 from faultlab_operator.children.common import (
-    CONTAINER_SECURITY,
-    POD_SECURITY,
+    POD_NAME_VARIABLE,
+    Mount,
     Object,
     build_child_labels,
     build_child_metadata,
     build_config_map,
     build_http_probe,
+    build_lab_container,
+    build_pod_spec,
+    build_ports,
+    mount_config,
 )
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.loads.client import resolve_weights
@@ -331,9 +335,7 @@ def build_load_children(
     return [config, pod]
 
 
-def _iter_optional_volumes(
-    load: LoadTest, secrets: SecretCopy | None, tls: Tls | None
-) -> Iterator[tuple[str, str, Object]]:
+def _iter_optional_volumes(load: LoadTest, secrets: SecretCopy | None, tls: Tls | None) -> Iterator[Mount]:
     """Yields (name, folder, source) of the volumes for a login, a CA and the user's code, where needed."""
     user_code = load.spec.own_code
 
@@ -363,52 +365,22 @@ def _build_pod_spec(
     secrets: SecretCopy | None,
 ) -> Object:
     """Returns the spec of the pod that runs `faultlab-load` once, with resources for its workers."""
-    files = list(_iter_optional_volumes(load, secrets, tls))
-    mounts = [{"name": name, "mountPath": folder, "readOnly": True} for name, folder, _ in files]
-    volumes = [{"name": name, **source} for name, _, source in files]
-    env: list[Object] = [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
+    env: list[Object] = [POD_NAME_VARIABLE]
     if secrets is not None and load.spec.own_code is not None:
         env += secrets.to_env()
     if (code := convert_locustfile(load, secrets.variables if secrets else ())) and code.requirements:
         request = encode_requirements_request(code.requirements, code.index_url, code.env)
         env.append({"name": REQUIREMENTS_VARIABLE, "value": request.replace("$", "$$")})
-    return {
-        "restartPolicy": "Never",
-        "terminationGracePeriodSeconds": TERMINATION_GRACE_S,
-        "automountServiceAccountToken": False,
-        "enableServiceLinks": False,
-        "securityContext": POD_SECURITY,
-        "containers": [
-            {
-                "name": "load",
-                "image": image,
-                "imagePullPolicy": pulls.for_image(image),
-                "command": ["faultlab-load", "--config", "/config/config.json"],
-                "env": env,
-                "ports": [{"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"}],
-                "resources": {
-                    "requests": {"cpu": f"{100 * load.spec.workers}m", "memory": "128Mi"},
-                    "limits": {"memory": f"{512 + 256 * load.spec.workers}Mi"},
-                },
-                "securityContext": CONTAINER_SECURITY,
-                "readinessProbe": build_http_probe(
-                    "/faultlab/status", "web", period_s=1, failures=3, timeout_s=2
-                ),
-                # Puts the reason why a load refused to start into its pod's status, and from there into the
-                # LoadTest's.
-                "terminationMessagePolicy": "FallbackToLogsOnError",
-                "volumeMounts": [
-                    {"name": "config", "mountPath": "/config", "readOnly": True},
-                    {"name": "data", "mountPath": "/data"},
-                    {"name": "tmp", "mountPath": "/tmp"},
-                    *mounts,
-                ],
-            }
-        ],
-        "volumes": [
-            {"name": "config", "configMap": {"name": f"{load.metadata.name}-load-config"}},
-            {"name": "data", "emptyDir": {"sizeLimit": f"{HISTORY_VOLUME_GIB}Gi"}},
-            {"name": "tmp", "emptyDir": {"sizeLimit": "64Mi"}},
-            *volumes,
-        ],
+    container = {
+        **build_lab_container("load", image, pulls, "faultlab-load"),
+        "env": env,
+        "ports": build_ports(web=LOCUST_PORT),
+        "resources": {
+            "requests": {"cpu": f"{100 * load.spec.workers}m", "memory": "128Mi"},
+            "limits": {"memory": f"{512 + 256 * load.spec.workers}Mi"},
+        },
+        "readinessProbe": build_http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
     }
+    files = [mount_config(f"{load.metadata.name}-load-config"), *_iter_optional_volumes(load, secrets, tls)]
+    scratch = {"data": {"sizeLimit": f"{HISTORY_VOLUME_GIB}Gi"}, "tmp": {"sizeLimit": "64Mi"}}
+    return build_pod_spec(container, files, TERMINATION_GRACE_S, scratch) | {"restartPolicy": "Never"}

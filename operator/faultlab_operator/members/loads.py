@@ -7,7 +7,7 @@ import asyncio
 import contextlib
 import functools
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from io import FileIO
 from pathlib import Path
 from typing import Final
@@ -19,6 +19,7 @@ from faultlab.contract.addresses import format_url_host
 from faultlab.contract.load import LoadOffer, LoadStatus
 from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.ports import LOCUST_PORT
+from faultlab.text import format_error
 from faultlab_operator.errors import MemberUnreachable, StorageError
 
 log = logging.getLogger(__name__)
@@ -30,7 +31,8 @@ SLOW_POLL_S: Final = 1.0
 IDLE_POLL_S: Final = 10.0
 """The poll interval for a finished load."""
 POLL_TIMEOUT_S: Final = 1.0
-PAGE_TIMEOUT_S: Final = 5.0
+REQUEST_TIMEOUT_S: Final = 5.0
+MAX_REFUSAL_BYTES: Final = 1000
 _decode = msgspec.json.Decoder(LoadStatus).decode
 
 
@@ -58,6 +60,32 @@ class _LoadPoller:
         self.poll_requested = asyncio.Event()
         self.task = asyncio.create_task(self._poll(), name=f"load {name}")
 
+    @contextlib.asynccontextmanager
+    async def request(
+        self, path: str, timeout_s: float, body: bytes | None = None, *, with_token: bool = True
+    ) -> AsyncIterator[aiohttp.ClientResponse]:
+        """Posts the body to the load, or gets the path if there is none, and yields the response.
+
+        Raises MemberUnreachable if the load refuses or does not answer, also while the response is read.
+        """
+        try:
+            async with self._http.request(
+                "GET" if body is None else "POST",
+                f"{self.base_url}/{path}",
+                data=body,
+                headers=self.headers if with_token else None,
+                timeout=aiohttp.ClientTimeout(total=timeout_s),
+                allow_redirects=False,
+            ) as response:
+                if response.status >= 300:
+                    detail = (await response.content.read(MAX_REFUSAL_BYTES)).decode(errors="replace").strip()
+                    raise MemberUnreachable(
+                        f"load {self.name} answered {response.status} to {path}: {detail}"
+                    )
+                yield response
+        except (aiohttp.ClientError, OSError, TimeoutError) as error:
+            raise MemberUnreachable(f"load {self.name}: {path}: {format_error(error)}") from error
+
     async def _poll(self) -> None:
         """Fetches the load's status until cancelled, at intervals and whenever a poll is requested.
 
@@ -66,17 +94,13 @@ class _LoadPoller:
         while True:
             self.poll_requested.clear()
             try:
-                timeout = aiohttp.ClientTimeout(total=POLL_TIMEOUT_S)
-                async with self._http.get(
-                    f"{self.base_url}/faultlab/status", timeout=timeout, allow_redirects=False
-                ) as response:
-                    body = await response.read()
-                    response.raise_for_status()
-                self.status = _decode(body)
+                # Without the token, because another pod may have got this address.
+                async with self.request("faultlab/status", POLL_TIMEOUT_S, with_token=False) as response:
+                    self.status = _decode(await response.read())
                 self.reachable = True
-            except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError) as error:
+            except (MemberUnreachable, msgspec.DecodeError) as error:
                 self.reachable = False
-                log.debug("load %s: %s", self.name, str(error) or type(error).__name__)
+                log.debug("load %s: %s", self.name, error)
             if self.status is not None and self.status.phase == "finishing":
                 self._finishing_polls += 1
             self._on_status()
@@ -201,23 +225,9 @@ class LoadsHub:
         status may have changed.
         """
         load = self._require_load(namespace, name)
-        try:
-            async with self._http.post(
-                f"{load.base_url}/faultlab/{endpoint}",
-                data=body,
-                headers=load.headers,
-                timeout=aiohttp.ClientTimeout(total=5),
-                allow_redirects=False,
-            ) as response:
-                if response.status >= 300:
-                    detail = (await response.text()).strip()
-                    raise MemberUnreachable(f"load {name} answered {response.status} to {endpoint}: {detail}")
-        except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise MemberUnreachable(
-                f"load {name}: {endpoint}: {str(error) or type(error).__name__}"
-            ) from error
-        if poll_after:
-            load.poll_requested.set()
+        async with load.request(f"faultlab/{endpoint}", REQUEST_TIMEOUT_S, body):
+            if poll_after:
+                load.poll_requested.set()
 
     async def fetch_history(
         self, namespace: str, name: str, path: Path, *, max_bytes: int, timeout_s: float = 60
@@ -231,13 +241,7 @@ class LoadsHub:
         partial = path.with_name(path.name + ".partial")
         size = 0
         try:
-            async with self._http.get(
-                f"{load.base_url}/faultlab/history",
-                headers=load.headers,
-                timeout=aiohttp.ClientTimeout(total=timeout_s),
-                allow_redirects=False,
-            ) as response:
-                response.raise_for_status()
+            async with load.request("faultlab/history", timeout_s) as response:
                 with _translate_disk_errors():
                     out = partial.open("wb", buffering=0)
                 with out:
@@ -252,8 +256,6 @@ class LoadsHub:
                             _write_whole(out, chunk)
             with _translate_disk_errors():
                 partial.replace(path)
-        except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise MemberUnreachable(f"load {name}: history: {str(error) or type(error).__name__}") from error
         finally:
             with contextlib.suppress(OSError):
                 partial.unlink(missing_ok=True)
@@ -266,20 +268,11 @@ class LoadsHub:
         """
         load = self._require_load(namespace, name)
         body = bytearray()
-        try:
-            async with self._http.get(
-                f"{load.base_url}/{path}",
-                headers=load.headers,
-                timeout=aiohttp.ClientTimeout(total=PAGE_TIMEOUT_S),
-                allow_redirects=False,
-            ) as response:
-                response.raise_for_status()
-                async for chunk in response.content.iter_any():
-                    body += chunk
-                    if len(body) > max_bytes:
-                        raise MemberUnreachable(f"load {name}: {path} is longer than {max_bytes} bytes")
-        except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            raise MemberUnreachable(f"load {name}: {path}: {str(error) or type(error).__name__}") from error
+        async with load.request(path, REQUEST_TIMEOUT_S) as response:
+            async for chunk in response.content.iter_any():
+                body += chunk
+                if len(body) > max_bytes:
+                    raise MemberUnreachable(f"load {name}: {path} is longer than {max_bytes} bytes")
         return bytes(body)
 
     def _require_load(self, namespace: str, name: str) -> _LoadPoller:

@@ -12,7 +12,7 @@ from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 
 
-async def _find(services: Services, key: Key) -> Mapping[str, Any] | None:
+async def find_object(services: Services, key: Key) -> Mapping[str, Any] | None:
     """Returns the object, or None.
 
     Kubernetes' own kinds are read from the API server, as not all are cached.
@@ -36,7 +36,7 @@ async def clean_up(services: Services, scenario: Scenario) -> bool:
     names += [(key.kind, key.name) for key in get_own_systems(scenario)]
     has_deleted = False
     for kind, name in names:
-        obj = await _find(services, Key(kind, namespace, name))
+        obj = await find_object(services, Key(kind, namespace, name))
         if obj is not None and classify_ownership(obj, scenario, services.cache) == "ours":
             has_deleted = True
             await services.kube.delete(kind, namespace, name, uid=obj["metadata"]["uid"])

@@ -6,15 +6,13 @@ It observes the operator's cache and hubs, and acts by its client.
 import asyncio
 import contextlib
 import logging
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
 from faultlab.contract.labels import SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.load import LoadOffer
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key
-from faultlab_operator.errors import KubeError, NotFound, StorageError
+from faultlab_operator.errors import KubeError, StorageError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
 from faultlab_operator.judge.unrecovered import describe_members
@@ -23,7 +21,7 @@ from faultlab_operator.runs.limits import BYTES_PER_OPERATION, transfer_timeout_
 from faultlab_operator.runs.record import HISTORY_FILE
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario import observation
-from faultlab_operator.scenario.cleanup import clean_up
+from faultlab_operator.scenario.cleanup import clean_up, find_object
 from faultlab_operator.scenario.collection.capacity import compute_max_operations, make_room
 from faultlab_operator.scenario.collection.locust_files import save_locust_files
 from faultlab_operator.scenario.dry_run import find_refusals
@@ -343,7 +341,7 @@ class KubernetesEnvironment:
 
         Either way it keeps the object's current state, from which the state machine learns what happened.
         """
-        obj = await self._get_or_none(key)
+        obj = await find_object(self._services, key)
         if (
             obj is not None
             and classify_ownership(obj, self._scenario, self._services.cache) == "ours"
@@ -373,20 +371,13 @@ class KubernetesEnvironment:
         if phase not in _STARTUP_PHASES and self._run.plain:
             keys = [key for key in keys if phase == "Fault" and self._run.plain[key].is_rolling_out]
         if keys:
-            objects = await asyncio.gather(*(self._get_or_none(key) for key in keys))
+            objects = await asyncio.gather(*(find_object(self._services, key) for key in keys))
             label = {SCENARIO: self._scenario.metadata.name}
             pods = await self._services.kube.list("Pod", self._namespace, label) if any(objects) else []
             self._run.plain |= {
                 key: observation.PlainObject(obj, pods) for key, obj in zip(keys, objects, strict=True)
             }
         return self._run.plain
-
-    async def _get_or_none(self, key: Key) -> Mapping[str, Any] | None:
-        """Fetches the object from the API server, not from the cache. Returns None if it does not exist."""
-        try:
-            return await self._services.kube.get(*key)
-        except NotFound:
-            return None
 
     async def _apply_system(self, key: Key) -> None:
         """Creates the system, unless something of an earlier one of its name is left.

@@ -65,6 +65,12 @@ def get_loaded_system(scenario: Scenario) -> Key | None:
     return None if scenario.spec.load is None else _make_system_key(scenario, scenario.spec.load.system)
 
 
+def list_member_pods(cache: Cache, system: Key, manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Returns the pods of the system's members, without those that are missing."""
+    names = SYSTEMS[system.kind].topology.members(manifest)
+    return [pod for name in names if (pod := cache.get("Pod", system.namespace, name))]
+
+
 def loads_a_service(scenario: Scenario, cache: Cache | None) -> bool:
     """Returns whether the load sends requests to a service. `cache` has the external systems."""
     load = scenario.spec.load

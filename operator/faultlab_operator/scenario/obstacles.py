@@ -1,7 +1,6 @@
 """Finds what keeps a run's systems from becoming ready, in their pods and their conditions. Pure."""
 
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import chain
@@ -17,6 +16,7 @@ from faultlab_operator.common.pod_problems import (
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.scenario.environment import ObservedSystem
+from faultlab_operator.scenario.manifests import list_member_pods
 from faultlab_operator.scenario.observation import PlainObject
 from faultlab_operator.systems import SYSTEMS
 
@@ -89,10 +89,10 @@ def _list_pods(key: Key, cache: Cache, plain: Mapping[Key, PlainObject]) -> list
     """Returns the existing pods of a plain object or a system's members; none if its spec is invalid."""
     if key in plain:
         return [pod for pod in plain[key].pods if pod["metadata"]["name"].startswith(f"{key.name}-")]
-    names: tuple[str, ...] = ()
-    with suppress(ValueError):  # The system's own condition says what is wrong with its spec.
-        names = SYSTEMS[key.kind].topology.members(cache.get(*key) or {})
-    return [pod for name in names if (pod := cache.get("Pod", key.namespace, name))]
+    try:
+        return list_member_pods(cache, key, cache.get(*key) or {})
+    except ValueError:
+        return []  # The system's own condition says what is wrong with its spec.
 
 
 def _add_refusal(key: Key, state: ObservedSystem, cache: Cache, now: datetime) -> ObservedSystem:

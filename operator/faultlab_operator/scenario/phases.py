@@ -161,6 +161,14 @@ class _Context:
         assert started is not None, f"phase {phase} was never entered"
         return (self.now - started).total_seconds()
 
+    def seconds_after(self, timestamp: str) -> float:
+        """Returns the seconds since an RFC 3339 time."""
+        return (self.now - parse_time(timestamp)).total_seconds()
+
+    def get_fault(self, index: int) -> ObservedFault | None:
+        """Returns the run's fault with this number, or None if it has not been created."""
+        return self.observed.faults.get(format_fault_name(self.name, index))
+
     @property
     def extended_s(self) -> float:
         """The time that has been added to the run's faults."""
@@ -443,7 +451,7 @@ def _awaits_predecessor(context: _Context, scripted: Sequence[ScriptedFault], fa
     """
     begins_ms, _ = fault.planned_ms
     for index, other in enumerate(scripted):
-        observed = context.observed.faults.get(format_fault_name(context.name, index))
+        observed = context.get_fault(index)
         if other.kind == fault.kind and not (observed and observed.over):
             other_begins_ms, other_ends_ms = other.planned_ms
             if other_begins_ms < other_ends_ms <= begins_ms and not FAULTS[fault.kind].replaces:
@@ -461,7 +469,7 @@ def _collect_hit_members(
     hit: dict[int, tuple[str, ...]] = {}
     for named in list_references(fault.entry.fault.spec.wire()):
         for index, candidate in enumerate(scripted):
-            earlier = context.observed.faults.get(format_fault_name(context.name, index))
+            earlier = context.get_fault(index)
             if earlier is None or candidate.entry is not context.spec.timeline[named]:
                 continue
             if earlier.over or (earlier.record.injected_at and earlier.hit):
@@ -557,7 +565,7 @@ def _plan_following_fault(context: _Context, index: int, fault: DrawnFault) -> S
     if not (previous.record.observed_at or previous.over):
         return context.wait()
     began_at = previous.record.injected_at
-    due_in = fault.rest_ms / 1000 - (context.now - parse_time(began_at)).total_seconds() if began_at else 0.0
+    due_in = fault.rest_ms / 1000 - context.seconds_after(began_at) if began_at else 0.0
     if due_in > 0:
         return context.wait(requeue_after_s=min(due_in, POLL_INTERVAL_S))
     return context.wait(CreateFault(index, format_fault_name(context.name, index)))
@@ -567,11 +575,11 @@ def _time_since_heal_s(context: _Context, indexes: Sequence[int]) -> float | Non
     """Returns the time since the last of these faults healed, or None until all are closed."""
     rested = [context.seconds_since("Fault")]
     for index in indexes:
-        fault = context.observed.faults.get(format_fault_name(context.name, index))
+        fault = context.get_fault(index)
         if fault is None or not fault.closed:
             return None
         if fault.record.healed_at:
-            rested.append((context.now - parse_time(fault.record.healed_at)).total_seconds())
+            rested.append(context.seconds_after(fault.record.healed_at))
     return min(rested)
 
 
@@ -608,14 +616,14 @@ def _get_spacing_wait_s(context: _Context, at_s: float) -> float:
     waits_s = [0.0]
     for index, entry in enumerate(context.spec.timeline):
         before_s = at_s - entry.at.seconds
-        fault = context.observed.faults.get(format_fault_name(context.name, index))
+        fault = context.get_fault(index)
         # Only real traffic proves a fault on outside hosts, and a later fault may be what causes it.
         unprobed = fault and (fault.over or fault.record.external_networks)
         began_at = fault and (fault.record.injected_at if unprobed else fault.record.observed_at)
         if (duration := entry.fault.spec.duration) is not None and before_s >= duration.seconds:
             before_s += get_extension_s(entry, fault)  # Faults that were not to overlap still must not.
         if before_s > 0 and began_at:
-            waits_s.append(before_s - GAP_TOLERANCE_S - (context.now - parse_time(began_at)).total_seconds())
+            waits_s.append(before_s - GAP_TOLERANCE_S - context.seconds_after(began_at))
         elif before_s > 0 and not (fault and fault.over):
             return math.inf
     return max(waits_s)
@@ -684,12 +692,7 @@ def _plan_heal(context: _Context) -> Step:
         broken = replace(context, progress=replace(context.progress, broken_off=True))
         reasons = [f"the heal of {name} was not verified in time" for name in open_faults]
         return broken.advance_to("FinalRead" if context.observed.load.exists else "Check", *reasons)
-    return context.wait(*(HealFault(name) for name, fault in open_faults.items() if _needs_heal(fault)))
-
-
-def _needs_heal(fault: ObservedFault) -> bool:
-    """Returns whether the fault is not over yet."""
-    return not fault.over
+    return context.wait(*(HealFault(name) for name, fault in open_faults.items() if not fault.over))
 
 
 def _plan_settle(context: _Context) -> Step:

@@ -66,7 +66,12 @@ from faultlab_operator.scenario.diagnostics.collector import DiagnosticsCollecto
 from faultlab_operator.scenario.environment import ObservedFault, Progress
 from faultlab_operator.scenario.fault_hooks import create_run_hooks
 from faultlab_operator.scenario.judge_process import JudgeProcess
-from faultlab_operator.scenario.manifests import get_all_systems, get_load_name, get_loaded_system
+from faultlab_operator.scenario.manifests import (
+    get_all_systems,
+    get_load_name,
+    get_loaded_system,
+    list_member_pods,
+)
 from faultlab_operator.scenario.nemesis.abilities import describe_left_out, find_impossible_faults
 from faultlab_operator.scenario.nemesis.recovery import CatchUpCheck
 from faultlab_operator.scenario.nemesis.spec import Nemesis
@@ -341,9 +346,8 @@ class OngoingRun:
     def _list_workload_pods(self) -> Iterator[tuple[str, Object]]:
         """Yields the pods of the run's systems, as (name of the workload or else the system, pod)."""
         for key, manifest in self.collector.systems.items():
-            for name in SYSTEMS[key.kind].topology.members(manifest):
-                if pod := self._services.cache.get("Pod", key.namespace, name):
-                    yield self.collector.workloads.get(name, key.name), pod
+            for pod in list_member_pods(self._services.cache, key, manifest):
+                yield self.collector.workloads.get(pod["metadata"]["name"], key.name), pod
 
     def _list_external_pods(self) -> list[Object]:
         """Returns the member pods of the run's external systems, which are the user's own workloads."""

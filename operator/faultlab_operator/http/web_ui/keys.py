@@ -12,6 +12,7 @@ import msgspec
 
 from faultlab.contract.addresses import format_url_host
 from faultlab.contract.web_ui import Answer
+from faultlab.text import format_error
 from faultlab_operator.members.resp import MAX_REPLY_BYTES, ErrorReply, InvalidReply, Reply, send_commands
 
 TIMEOUT_S: Final = 5.0
@@ -70,7 +71,7 @@ async def send_key_request(
     except ConnectionRefusedError:
         reply = Answer(error="connection refused; nothing was sent")
     except (OSError, NoReply, InvalidReply, aiohttp.ClientError) as error:
-        reply = Answer(error=f"no answer ({str(error) or type(error).__name__}): {write_note}")
+        reply = Answer(error=f"no answer ({format_error(error)}): {write_note}")
     took_ms = round((time.monotonic() - began) * 1000, 1)
     return msgspec.structs.replace(reply, member=reply.member or member.member, took_ms=took_ms)
 

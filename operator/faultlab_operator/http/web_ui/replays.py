@@ -5,12 +5,12 @@ from collections import OrderedDict
 from pathlib import Path
 from typing import Final
 
-import msgspec
 from aiohttp import web
 
 from faultlab.contract.run_files import RUN_FILE
 from faultlab.contract.web_ui import Difference, Differences
 from faultlab_operator.http.artifacts import is_name
+from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.http.web_ui.child import TIMEOUT_S, ChildFailed, run_module
 from faultlab_operator.replay.proofs import read_proofs
 from faultlab_operator.runs.decoding import read_verdict
@@ -51,7 +51,7 @@ class ReplayHandlers:
             run_proofs = await asyncio.to_thread(read_proofs, run.path)
         except RecordError as error:
             raise web.HTTPUnprocessableEntity(text=f"the run cannot be read: {error}\n") from error
-        return web.Response(body=msgspec.json.encode(run_proofs), content_type="application/json")
+        return make_json_response(run_proofs)
 
     async def get_differences(self, request: web.Request) -> web.Response:
         """Serves the settings in which the run differs from the run that the query's `from` names."""
@@ -60,7 +60,7 @@ class ReplayHandlers:
             changes = await asyncio.to_thread(_compare_settings, *(run.path for run in runs))
         except RecordError as error:
             raise web.HTTPUnprocessableEntity(text=f"the run cannot be read: {error}\n") from error
-        return web.Response(body=msgspec.json.encode(changes), content_type="application/json")
+        return make_json_response(changes)
 
     async def _find(self, uid: str) -> StoredRun:
         """Looks up a finished run in the artifact store by its uid.

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from faultlab_kube.objects import get_status
 from faultlab_operator.core import Key
+from faultlab_operator.scenario.manifests import list_member_pods
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
@@ -37,8 +38,7 @@ class ProgramCollector:
         for key, manifest in systems.items():
             views = self._services.members.get_views(key).values()
             self.by_system[key] |= {view.status.software for view in views if view.status is not None}
-            members = SYSTEMS[key.kind].topology.members(manifest)
-            pods += [self._services.cache.get("Pod", key.namespace, name) or {} for name in members]
+            pods += list_member_pods(self._services.cache, key, manifest)
         for pod in pods:
             for condition in get_status(pod).get("conditions") or ():
                 if condition["type"] == SUBSTITUTED:

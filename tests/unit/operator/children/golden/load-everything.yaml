@@ -138,7 +138,6 @@ metadata:
     traffic.sidecar.istio.io/excludeInboundPorts: '8089'
     config.linkerd.io/skip-inbound-ports: '8089'
 spec:
-  restartPolicy: Never
   terminationGracePeriodSeconds: 5
   automountServiceAccountToken: false
   enableServiceLinks: false
@@ -151,13 +150,23 @@ spec:
     seccompProfile:
       type: RuntimeDefault
   containers:
-  - name: load
+  - securityContext:
+      allowPrivilegeEscalation: false
+      readOnlyRootFilesystem: true
+      runAsNonRoot: true
+      capabilities:
+        drop:
+        - ALL
+      seccompProfile:
+        type: RuntimeDefault
+    name: load
     image: faultlab/faultlab:0.1.0
     imagePullPolicy: Never
     command:
     - faultlab-load
     - --config
     - /config/config.json
+    terminationMessagePolicy: FallbackToLogsOnError
     env:
     - name: POD_NAME
       valueFrom:
@@ -175,15 +184,6 @@ spec:
         memory: 128Mi
       limits:
         memory: 1024Mi
-    securityContext:
-      allowPrivilegeEscalation: false
-      readOnlyRootFilesystem: true
-      runAsNonRoot: true
-      capabilities:
-        drop:
-        - ALL
-      seccompProfile:
-        type: RuntimeDefault
     readinessProbe:
       httpGet:
         path: /faultlab/status
@@ -194,28 +194,21 @@ spec:
       timeoutSeconds: 2
       failureThreshold: 3
       successThreshold: 1
-    terminationMessagePolicy: FallbackToLogsOnError
     volumeMounts:
     - name: config
       mountPath: /config
+      readOnly: true
+    - name: login
+      mountPath: /etc/faultlab/login
       readOnly: true
     - name: data
       mountPath: /data
     - name: tmp
       mountPath: /tmp
-    - name: login
-      mountPath: /etc/faultlab/login
-      readOnly: true
   volumes:
   - name: config
     configMap:
       name: demo-load-config
-  - name: data
-    emptyDir:
-      sizeLimit: 8Gi
-  - name: tmp
-    emptyDir:
-      sizeLimit: 64Mi
   - name: login
     secret:
       secretName: demo-load-copy
@@ -224,3 +217,10 @@ spec:
         path: username
       - key: env.FAULTLAB_PASSWORD
         path: password
+  - name: data
+    emptyDir:
+      sizeLimit: 8Gi
+  - name: tmp
+    emptyDir:
+      sizeLimit: 64Mi
+  restartPolicy: Never

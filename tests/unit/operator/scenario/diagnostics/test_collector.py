@@ -232,7 +232,7 @@ async def test_responses_are_fetched_only_if_permitted(run: Run, withheld: str |
     assert bodies == ([] if withheld else [f"Login(user=ann, password={PLACEHOLDER})"])
 
 
-@pytest.mark.parametrize(("enabled", "setting"), [(True, msgspec.UNSET), (False, False)])
+@pytest.mark.parametrize(("enabled", "setting"), [(True, True), (False, False)])
 def test_the_load_is_configured_to_keep_no_bodies(enabled: bool, setting: object) -> None:
     load = {"system": {"kind": "ExistingSystem", "name": "site"}}
     spec = {"systems": [SYSTEM], "load": load, "diagnostics": {"responseBodies": enabled}}
