@@ -56,6 +56,7 @@ async def configure(settings: kopf.OperatorSettings, **_: Any) -> None:
 @kopf.on.startup(errors=kopf.ErrorsMode.PERMANENT)
 async def start(settings: kopf.OperatorSettings, memo: kopf.Memo, **_: Any) -> None:
     """Waits for the leader lock, and starts the reconcilers. kopf begins its watches afterwards."""
+    await asyncio.sleep(0)  # kopf warns of a task that was never awaited if this fails before that has begun.
     memo.kopf_tasks = asyncio.all_tasks()
     try:
         own_settings = memo.get("settings") or Settings.from_environment()

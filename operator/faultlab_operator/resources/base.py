@@ -67,13 +67,12 @@ Time = Annotated[str, Field(max_length=40)]
 class Rule:
     """One CEL rule of a model's schema (`x-kubernetes-validations`).
 
-    The message says what to write instead. `transition` rules refer to `oldSelf`; Kubernetes allows them only
-    where old and new can be correlated, so not inside list items.
+    The message says what to write instead. Kubernetes allows `oldSelf` only where old and new can be
+    correlated, so not inside list items.
     """
 
     rule: str
     message: str
-    transition: bool = False
 
 
 def build_unchanged_expression(paths: Iterable[str]) -> str:
