@@ -10,6 +10,7 @@ from aiohttp import ClientSession, web
 from aiohttp.test_utils import TestServer
 
 from faultlab.contract.load import LoadConfig
+from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.loads.own_code import CannotStart, read_ca_certificates
 from faultlab_operator.loads.pod import build_load_children
 from faultlab_operator.loads.resource import LoadTest
@@ -183,7 +184,8 @@ async def test_the_operator_follows_no_redirect_of_a_load() -> None:
     async with TestServer(app) as server, ClientSession() as http:
         hub = LoadsHub(http, port=server.port or 0)
         hub.follow(NAMESPACE, "mine", server.host)
-        await hub.fetch_page(NAMESPACE, "mine", "stats/report", max_bytes=100)
+        with pytest.raises(MemberUnreachable, match="302"):
+            await hub.fetch_page(NAMESPACE, "mine", "stats/report", max_bytes=100)
         await hub.close()
     assert "/stats/report" in asked
     assert "/elsewhere" not in asked
