@@ -7,10 +7,10 @@ import io
 import lzma
 import sys
 import zlib
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, BinaryIO, cast
+from typing import Any
 
 from faultlab.history.events import HistoryError
 from faultlab.history.limits import MAX_COMPRESSION_LAYERS
@@ -22,40 +22,30 @@ DECOMPRESSION_ERRORS = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile)
 
 @contextmanager
 def open_plain(path: Path | None) -> Iterator[io.BufferedReader]:
-    """Opens a file as a stream of uncompressed UTF-8, or standard input if `path` is None. Raises OSError."""
-    if path is None:
-        yield _decode_stream(sys.stdin.buffer)
-        return
-    with path.open("rb") as file:
-        yield _decode_stream(file)
+    """Opens a file, or standard input if `path` is None, and removes any gzip, zstd, xz or bzip2 compression.
 
-
-def _decode_stream(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
-    """Returns the stream without a byte order mark, after removing any gzip, zstd, xz or bzip2
-    compression. `layers` counts the compression layers removed so far; too many raise HistoryError.
+    Raises OSError, and HistoryError for too many layers of compression.
     """
-    if layers > MAX_COMPRESSION_LAYERS:
-        raise HistoryError(f"it has more layers of compression than the limit of {MAX_COMPRESSION_LAYERS}")
-    head = stream.read(_CHUNK_BYTES)
-    whole = _chunks_to_stream(_read_chunks(head, stream))
-    if head.startswith(b"\x1f\x8b"):
-        return _decode_stream(cast(BinaryIO, gzip.GzipFile(fileobj=whole)), layers + 1)
-    if head.startswith(b"\x28\xb5\x2f\xfd"):
-        return _decode_stream(_decompress_zstd(whole), layers + 1)
-    if head.startswith(b"\xfd7zXZ\x00"):
-        return _decode_stream(cast(BinaryIO, lzma.open(whole)), layers + 1)
-    if head.startswith(b"BZh"):
-        return _decode_stream(cast(BinaryIO, bz2.open(whole)), layers + 1)
-    return _chunks_to_stream(_read_chunks(head.removeprefix(codecs.BOM_UTF8), stream))
+    with ExitStack() as stack:
+        source: Any = sys.stdin.buffer if path is None else stack.enter_context(path.open("rb"))
+        for _ in range(MAX_COMPRESSION_LAYERS + 1):
+            # With this second buffer, `peek` gives a whole chunk even if a pipe delivers it in pieces.
+            stream = io.BufferedReader(source, _CHUNK_BYTES)
+            stack.callback(stream.detach)  # It would close standard input.
+            head = stream.peek()
+            decompress = next((opener for magic, opener in _OPENERS.items() if head.startswith(magic)), None)
+            if decompress is None:
+                if head.startswith(codecs.BOM_UTF8):
+                    stream.read(len(codecs.BOM_UTF8))
+                yield stream
+                return
+            source = stack.enter_context(decompress(stream))
+    raise HistoryError(f"it has more layers of compression than the limit of {MAX_COMPRESSION_LAYERS}")
 
 
-def _chunks_to_stream(pieces: Iterator[bytes]) -> io.BufferedReader:
-    """Returns a buffered binary stream that reads from an iterator of chunks."""
-    return io.BufferedReader(cast(io.RawIOBase, _ChunkStream(pieces)), _CHUNK_BYTES)
-
-
-def _decompress_zstd(stream: io.BufferedReader) -> BinaryIO:
-    """Returns a stream of the decompressed bytes. Raises HistoryError if Python has no zstd module."""
+@contextmanager
+def _open_zstd(stream: io.BufferedReader) -> Iterator[io.BufferedIOBase]:
+    """Opens the decompressed bytes. Raises HistoryError if they are damaged, or Python has no zstd module."""
     try:
         # Imported late: the package may be missing, and few histories need it.
         if sys.version_info >= (3, 14):
@@ -67,45 +57,17 @@ def _decompress_zstd(stream: io.BufferedReader) -> BinaryIO:
             "it is compressed with zstd, which this Python cannot read; run zstd -d, or before Python 3.14"
             " install backports.zstd"
         ) from error
-
-    def iter_chunks() -> Iterator[bytes]:
-        try:
-            with zstd.open(stream) as unpacked:
-                while piece := unpacked.read(_CHUNK_BYTES):
-                    yield piece
-        except zstd.ZstdError as error:
-            raise HistoryError(f"the compressed file is cut off or damaged: {error}") from error
-
-    return _chunks_to_stream(iter_chunks())
+    try:
+        with zstd.open(stream) as unpacked:
+            yield unpacked
+    except zstd.ZstdError as error:
+        raise HistoryError(f"the compressed file is cut off or damaged: {error}") from error
 
 
-def _read_chunks(head: bytes, stream: BinaryIO) -> Iterator[bytes]:
-    """Yields `head`, which was already read from the stream, and then the rest of the stream."""
-    piece = head
-    while piece:
-        yield piece
-        piece = stream.read(_CHUNK_BYTES)
-
-
-class _ChunkStream(io.RawIOBase):
-    """A readable raw stream over an iterator of byte chunks."""
-
-    def __init__(self, pieces: Iterator[bytes]) -> None:
-        self._pieces = pieces
-        self._rest = b""
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        """Copies bytes of the current chunk into the buffer, and returns their count; 0 at the end."""
-        while not self._rest:
-            piece = next(self._pieces, None)
-            if piece is None:
-                return 0
-            self._rest = piece
-        view = memoryview(buffer)
-        count = min(len(view), len(self._rest))
-        view[:count] = self._rest[:count]
-        self._rest = self._rest[count:]
-        return count
+_OPENERS: dict[bytes, Callable[[io.BufferedReader], AbstractContextManager[Any]]] = {
+    b"\x1f\x8b": gzip.open,
+    b"\x28\xb5\x2f\xfd": _open_zstd,
+    b"\xfd7zXZ\x00": lzma.open,
+    b"BZh": bz2.open,
+}
+"""How to decompress a stream, by its first bytes."""

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
 from faultlab_kube import label_selectors
+from faultlab_kube.objects import get_labels
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.commands import starts_a_server
 from faultlab_operator.common.containers import (
@@ -111,9 +112,9 @@ def find_external_pods(
     planned: dict[str, Pod] = {}
     for stateful_set in stateful_sets:
         planned |= {pod["metadata"]["name"]: pod for pod in _list_planned_pods(stateful_set)}
-    selected = [pod for pod in (planned | existing).values() if matches_selector(selector, _get_labels(pod))]
+    selected = [pod for pod in (planned | existing).values() if matches_selector(selector, get_labels(pod))]
     if not selected and any(
-        is_terminating(pod) and matches_selector(selector, _get_labels(pod)) for pod in pods
+        is_terminating(pod) and matches_selector(selector, get_labels(pod)) for pod in pods
     ):
         raise Unsuitable(
             TERMINATING,
@@ -158,7 +159,7 @@ def is_selected(manifest: Mapping[str, Any], obj: Pod | StatefulSet) -> bool:
         selector = PodSelector.model_validate((manifest.get("spec") or {}).get("selector") or {})
     except ValueError:
         return False
-    return matches_selector(selector, _get_labels(pod))
+    return matches_selector(selector, get_labels(pod))
 
 
 def is_serving(pod: Pod) -> bool:
@@ -178,7 +179,7 @@ def _list_planned_pods(stateful_set: StatefulSet) -> list[Pod]:
     first = int((spec.get("ordinals") or {}).get("start") or 0)
     count = min(int(spec.get("replicas", 1)), MAX_MEMBERS + 1)
     names = (f"{stateful_set['metadata']['name']}-{first + index}" for index in range(count))
-    labels = _get_labels(template)
+    labels = get_labels(template)
     pod = template.get("spec")
     owners = [{"kind": "StatefulSet", "name": stateful_set["metadata"]["name"], "controller": True}]
     return [
@@ -192,7 +193,7 @@ def _check_pod_allowed(pod: Pod) -> None:
     name.
     """
     name = pod["metadata"]["name"]
-    labels = _get_labels(pod)
+    labels = get_labels(pod)
     if (pod.get("spec") or {}).get("hostNetwork"):
         raise Unsuitable(
             "HostNetwork",
@@ -220,10 +221,6 @@ def _check_pod_allowed(pod: Pod) -> None:
 def _is_over(pod: Pod) -> bool:
     """Returns whether the pod is being deleted, or has succeeded or failed."""
     return is_terminating(pod) or (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-
-
-def _get_labels(pod: Pod) -> Mapping[str, str]:
-    return (pod.get("metadata") or {}).get("labels") or {}
 
 
 def _to_external_pod(pod: Pod, port: int) -> ExternalPod:

@@ -201,6 +201,7 @@ def test_keys_may_appear_in_the_values_as_by_jepsens_independent(tmp_path: Path)
         (EDN[:-10], r"line 7: .*inside an element"),
         (b"JEPSEN\0\0\0\1", r"binary.*history.edn"),
         (gzip.compress(TEXT.encode())[:-20], r"compressed.*damaged"),
+        (zstd.compress(TEXT.encode()) + b"junk" * 4, r"compressed.*damaged"),
         ("time,process\n1,2\n", "line 1: not a history event.* in 'time,process'"),
         ('{"a":' * 100_000, "line 1: not a history event"),
         ("[" * 100_000, "line 1: not a history event"),
