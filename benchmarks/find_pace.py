@@ -23,9 +23,10 @@ from faultlab_cli.world.contexts import connect_existing
 from faultlab_search.find.location import discover_subject
 from faultlab_search.find.observations import Observation, Traffic
 from faultlab_search.find.planner import list_experiments
+from faultlab_search.find.services import SHORT_SETTLE_S
 from faultlab_search.find.subject import Subject
 from faultlab_search.find.timelines import append_timeline, get_length_s
-from faultlab_search.find.trials import PROMPT_RECOVERY_S, SHORT_SETTLE_S, Trial, TrialBuilder
+from faultlab_search.find.trials import PROMPT_RECOVERY_S, Trial, TrialBuilder
 
 from common.arguments import file_argument
 from find import SHOP, Bench
@@ -37,6 +38,7 @@ def build_trials(subject: Subject) -> dict[str, list[Trial]]:
     """Returns the trials of each way of applying the faults."""
     builder = TrialBuilder(subject)
     control = Observation("Pass", Path(), 0, traffic=[Traffic("web", "cache", 6379, 1)])
+    builder.control = control
     full = []
     short = []
     for experiment in list_experiments(subject, control, allows_data_loss=False):

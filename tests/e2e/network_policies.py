@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
+from faultlab_kube.label_selectors import matches_selector
 from faultlab_operator.faults.pods import get_addresses
-from faultlab_search.discovery.workloads import selector_matches
 
 from tests.e2e.kind_lab import KindLab, on_node
 from tests.e2e.lab import Lab
@@ -29,8 +29,8 @@ def select_addresses(pods: list[Document], namespace: str, peer: Document) -> It
     scope = peer.get("namespaceSelector", {"matchLabels": {"kubernetes.io/metadata.name": namespace}})
     for pod in pods:
         metadata = pod["metadata"]
-        is_in_scope = selector_matches(scope, {"kubernetes.io/metadata.name": metadata["namespace"]})
-        is_selected = is_in_scope and selector_matches(peer["podSelector"], metadata.get("labels", {}))
+        is_in_scope = matches_selector(scope, {"kubernetes.io/metadata.name": metadata["namespace"]})
+        is_selected = is_in_scope and matches_selector(peer["podSelector"], metadata.get("labels", {}))
         if is_selected and pod["status"]["phase"] in ("Pending", "Running"):
             yield from (("ip6" if ":" in address else "ip", address) for address in get_addresses(pod))
 

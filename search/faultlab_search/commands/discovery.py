@@ -68,7 +68,7 @@ def try_namespace(
     """Inspect a namespace, suggest what to test there, and write the scenarios to a file.
 
     It only reads from the cluster: the namespace's workloads, pods, Services, ConfigMaps,
-    PodDisruptionBudgets, Ingresses, Gateway routes and CloudNativePG Clusters, and the nodes for their
+    NetworkPolicies, Ingresses, Gateway routes and CloudNativePG Clusters, and the nodes for their
     zones. It reads none of the namespace's Secrets, and sends nothing to its pods. A scenario that can
     restart a workload needs --disposable or --allow-data-loss. `faultlab run FILE` then runs the scenarios
     one after the other.
@@ -77,8 +77,8 @@ def try_namespace(
     from faultlab_cli.terminal.plain import PlainPrinter
     from faultlab_cli.world.contexts import choose_world, connect_existing
     from faultlab_search.discovery.inventory import read_inventory
-    from faultlab_search.discovery.output import describe_plan, write_plan
-    from faultlab_search.discovery.proposals import build_plan
+    from faultlab_search.proposals.output import describe_plan, write_plan
+    from faultlab_search.proposals.plan import build_plan
 
     if namespace.endswith((".yaml", ".yml")):
         refuse_compose(namespace)

@@ -15,8 +15,7 @@ from faultlab_search.compose.files import MANIFESTS_FILE
 from faultlab_search.compose.names import to_label
 from faultlab_search.compose.project import ComposeOptions
 from faultlab_search.find.command import FindCommand
-from faultlab_search.find.continuation import read_results
-from faultlab_search.find.results import RESULTS_FILE
+from faultlab_search.find.results import RESULTS_FILE, read_results
 from faultlab_search.openapi.generator import parse_headers
 
 

@@ -1,1 +1,1 @@
-"""`faultlab try`: reads what runs in a namespace, and proposes scenarios for it."""
+"""Reads what runs in a namespace, which systems that makes up, and what may be done to their data."""

@@ -1,11 +1,11 @@
-"""Reads what runs in a namespace, and builds its inventory."""
+"""The inventory of a namespace: its workloads, the Services in front of them, and who calls whom."""
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from faultlab.contract.labels import SCENARIO, SYSTEM_KIND
+from faultlab.contract.labels import CHAOS, SCENARIO, SYSTEM_KIND
 from faultlab.contract.replacement import POLICY_NAME
 from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
@@ -13,7 +13,6 @@ from faultlab_operator.faults.partition.resource import ZONE_LABEL
 from faultlab_operator.faults.pods import explain_protection
 from faultlab_operator.resources.base import DNS_LABEL
 from faultlab_operator.systems.existing.selection import MAX_NAME_LENGTH
-from faultlab_search.discovery.model import Inventory
 from faultlab_search.discovery.service_ports import (
     ROUTE_KINDS,
     Route,
@@ -32,8 +31,6 @@ from faultlab_search.discovery.workloads import (
     find_controllers,
 )
 
-__all__ = ["Inventory", "build_inventory", "read_inventory"]
-
 Object = Mapping[str, Any]
 
 _REQUIRED_KINDS: Final = {
@@ -45,7 +42,6 @@ _REQUIRED_KINDS: Final = {
 _OPTIONAL_KINDS: Final = {
     "DaemonSet": "/apis/apps/v1/{}/daemonsets",
     "ConfigMap": "/api/v1/{}/configmaps",
-    "PodDisruptionBudget": "/apis/policy/v1/{}/poddisruptionbudgets",
     "NetworkPolicy": "/apis/networking.k8s.io/v1/{}/networkpolicies",
     "Ingress": "/apis/networking.k8s.io/v1/{}/ingresses",
     "HTTPRoute": "/apis/gateway.networking.k8s.io/v1/{}/httproutes",
@@ -55,6 +51,60 @@ _OPTIONAL_KINDS: Final = {
 }
 """Kinds that a cluster may not have, or that the user may not list."""
 _POLICIES: Final = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
+
+
+@dataclass(frozen=True)
+class Inventory:
+    """What runs in a namespace, as far as it matters for proposing experiments."""
+
+    namespace: str
+    labels: Mapping[str, str]
+    """The namespace's labels."""
+    workloads: tuple[Workload, ...]
+    """The workloads that faults can hit."""
+    service_ports: tuple[ServicePort, ...]
+    services: Mapping[str, Sequence[Workload]]
+    """The workloads behind each Service."""
+    calls: Mapping[Workload, Sequence[Workload]]
+    """The workloads that each workload calls, as far as its settings and the names of stores show it."""
+    off_limits: tuple[Mapping[str, str], ...]
+    """The labels of the pods that faults cannot hit."""
+    left_out: tuple[str, ...]
+    """A sentence for each workload that faults cannot hit, with the reason."""
+    checks_authors: bool | None = None
+    """Whether the cluster checks that a PodFault's author could remove the pods by hand; None if unknown."""
+    network_policies: tuple[Object, ...] = ()
+    lab_workloads: tuple[Workload, ...] = ()
+    """The workloads of the lab's own systems."""
+
+    @property
+    def allows_faults(self) -> bool:
+        """Whether the namespace has the label that enables faults."""
+        return self.labels.get(CHAOS) == "enabled"
+
+    def is_served(self, workload: Workload) -> bool:
+        """Returns whether a Service leads to the workload."""
+        return any(workload in workloads for workloads in self.services.values())
+
+    def is_worker(self, workload: Workload) -> bool:
+        """Returns whether the workload calls another, and has no port for requests."""
+        ports = [port for port in self.service_ports if port.workload is workload]
+        return bool(self.calls.get(workload)) and all(port.protocol == "metrics" for port in ports)
+
+    def list_callers(self, workload: Workload) -> list[Workload]:
+        """Returns the workloads that call the given workload directly."""
+        return [caller for caller, called in self.calls.items() if workload in called]
+
+    def compute_distances(self, start: Workload) -> dict[Workload, int]:
+        """Returns, for each workload that `start` reaches, the smallest number of calls that lead there."""
+        distances = {start: 0}
+        queue = [start]
+        for caller in queue:
+            for called in self.calls.get(caller, ()):
+                if called not in distances:
+                    distances[called] = distances[caller] + 1
+                    queue.append(called)
+        return distances
 
 
 def read_inventory(
@@ -121,7 +171,6 @@ def build_inventory(namespace: Object, objects: Sequence[Object], forbidden: Seq
             config_map["metadata"]["name"]: config_map.get("data") or {}
             for config_map in select_kinds("ConfigMap")
         },
-        budgets=select_kinds("PodDisruptionBudget"),
         clusters={cluster["metadata"]["name"]: cluster for cluster in select_kinds("Cluster")},
         zones={node["metadata"]["name"]: get_labels(node).get(ZONE_LABEL) for node in select_kinds("Node")},
     )

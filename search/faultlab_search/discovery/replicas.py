@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Final
 
-from faultlab_search.discovery.model import Inventory
+from faultlab_search.discovery.inventory import Inventory
 from faultlab_search.discovery.workloads import Workload
 
 _PRIMARY: Final = frozenset({"master", "primary", "leader"})

@@ -57,7 +57,6 @@ def build_target(group: Sequence[Workload], members: Sequence[Workload]) -> Docu
     stable = {key: value for key, value in common.items() if key in group[0].selector}
     single_labels = [{key: value} for key, value in common.items()]
     for labels in (stable, common, *single_labels):
-        # One condition is kept free for the label of a primary.
         if 0 < len(labels) < _MAX_CONDITIONS and not any(labels.items() <= other.items() for other in others):
             return {"labels": labels}
     name = group[0].name

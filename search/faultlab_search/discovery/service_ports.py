@@ -41,8 +41,6 @@ class ServicePort(NamedTuple):
     type: str
     """The Service's type, or Headless for a Service without a cluster IP."""
     route: Route | None
-    endpoints: int
-    """How many of the workload's pods are certainly behind the Service."""
     pod_port: int | None = None
     """The port in the pods. None if the Service names a port that the pods do not declare."""
 
@@ -114,9 +112,6 @@ def list_service_ports(service: Object, workload: Workload, routes: Sequence[Rou
     name = service["metadata"]["name"]
     spec = service["spec"]
     kind = "Headless" if spec.get("clusterIP") == "None" else spec.get("type", "ClusterIP")
-    selector = spec.get("selector")
-    # Other Services lead to the primary alone, or to one pod by its name.
-    endpoints = workload.replicas if selector and selector.items() <= workload.labels.items() else 1
     for port in spec.get("ports") or ():
         if port.get("protocol", "TCP") != "TCP":
             continue
@@ -132,7 +127,7 @@ def list_service_ports(service: Object, workload: Workload, routes: Sequence[Rou
             # The name of a headless Service resolves to the pods, so nothing translates its ports.
             number = pod_port or number
         protocol = _guess_protocol(port, workload, route)
-        yield ServicePort(name, number, workload, protocol, kind, route, endpoints, pod_port)
+        yield ServicePort(name, number, workload, protocol, kind, route, pod_port)
 
 
 def list_probe_paths(port: ServicePort) -> list[str]:

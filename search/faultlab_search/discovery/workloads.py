@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any, Final, Literal, NamedTuple
 
+from faultlab_kube.label_selectors import matches_selector
 from faultlab_operator.common.containers import (
     find_serving_container,
     find_unambiguous_container,
@@ -13,8 +14,7 @@ from faultlab_operator.common.containers import (
     list_container_names,
     list_containers,
 )
-from faultlab_operator.systems.existing.resource import PodSelector
-from faultlab_operator.systems.existing.selection import find_workload, is_serving, matches_selector
+from faultlab_operator.systems.existing.selection import find_workload, is_serving
 from faultlab_search.discovery import vocabulary
 from faultlab_search.discovery.logins import CNPG_CLUSTER, Login, detect_cloudnativepg_login, detect_login
 from faultlab_search.discovery.settings import (
@@ -72,8 +72,6 @@ class Workload:
     """Whether `kubectl rollout restart` would replace all its pods."""
     has_volume: bool
     """Whether it has a claim or a host path. That does not show that its data is there."""
-    has_budget: bool
-    """Whether a PodDisruptionBudget covers its pods."""
     owner: str | None = None
     """The kind of the resource that owns the controller. Its operator may undo a rollout."""
     recreates: bool = False
@@ -88,6 +86,11 @@ class Workload:
     def may_be_store(self) -> bool:
         """Whether the pods run a recognized store, or have the stable identities that any store needs."""
         return self.server is not None or self.kind == "StatefulSet"
+
+    @property
+    def is_database(self) -> bool:
+        """Whether the pods run a recognized store that is neither a cache nor a broker."""
+        return self.store is not None and not self.may_be_broker
 
     @property
     def may_be_broker(self) -> bool:
@@ -138,7 +141,6 @@ class RelatedObjects(NamedTuple):
 
     services: Sequence[Object]
     config_maps: ConfigMaps
-    budgets: Sequence[Object]
     clusters: Mapping[str, Object]
     """CloudNativePG's Clusters, by name."""
     zones: Mapping[str, str | None]
@@ -226,9 +228,6 @@ def build_workload(controller: Controller, related: RelatedObjects) -> Workload:
         owner=controller.owner,
         recreates=(controller.spec.get("strategy") or {}).get("type") == "Recreate",
         has_volume=_has_volume(controller.spec, pods),
-        has_budget=any(
-            selector_matches(budget["spec"].get("selector"), get_labels(pod)) for budget in related.budgets
-        ),
     )
 
 
@@ -317,19 +316,16 @@ def select_workloads(selector: Object | None, workloads: Sequence[Workload]) -> 
     return [
         workload
         for workload in workloads
-        if any(selector_matches(selector, get_labels(pod)) for pod in workload.pods)
+        if any(matches_selector(selector, get_labels(pod)) for pod in workload.pods)
     ]
 
 
-def selector_matches(selector: Object | None, labels: Mapping[str, str]) -> bool:
-    """Returns whether a selector matches the labels.
+def choose_container(workloads: Sequence[Workload]) -> str | None:
+    """Returns the container that a fault should name, or None if the pods have only one.
 
-    An empty selector matches all; a missing one, or one with more conditions than a system's selector may
-    have, matches none.
+    If the container's name varies, the fault finds it by its port. A guess is never returned: the lab checks
+    its own choice during the fault, but trusts a name.
     """
-    if selector is None:
-        return False
-    try:
-        return not any(selector.values()) or matches_selector(PodSelector.model_validate(selector), labels)
-    except ValueError:
-        return False  # It has more conditions than a system's selector may.
+    serving = {workload.container for workload in workloads}
+    has_several = any(len(workload.containers) > 1 for workload in workloads)
+    return serving.pop() if has_several and len(serving) == 1 else None

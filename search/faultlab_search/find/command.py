@@ -30,11 +30,9 @@ from faultlab_cli.validation.destination import choose_destination
 from faultlab_cli.world import contexts
 from faultlab_cli.world.images import prefetch
 from faultlab_operator.resources.duration import Duration
-from faultlab_search.discovery.proposals import check_workload_names
 from faultlab_search.find.continuation import (
     describe_continuation,
     open_folder,
-    read_results,
 )
 from faultlab_search.find.fingerprints import compute_fingerprints
 from faultlab_search.find.location import discover_subject, is_scenario_argument, locate_subject
@@ -42,12 +40,12 @@ from faultlab_search.find.observations import Observation
 from faultlab_search.find.output import Output
 from faultlab_search.find.plan import describe_plan
 from faultlab_search.find.planner import list_experiments
-from faultlab_search.find.results import RESULTS_FILE, Results
+from faultlab_search.find.results import RESULTS_FILE, Results, read_results
 from faultlab_search.find.runner import ClusterRunner
 from faultlab_search.find.search import Search
-from faultlab_search.find.services import list_advice
-from faultlab_search.find.source import read_source, select_repeated_settings
-from faultlab_search.find.subject import Subject
+from faultlab_search.find.services import Service
+from faultlab_search.find.source import apply_options, read_source, select_repeated_settings
+from faultlab_search.find.subject import Subject, check_workload_names
 from faultlab_search.find.summary import format_progress
 from faultlab_search.openapi.generator import (
     LoadGenerator,
@@ -142,7 +140,7 @@ class FindCommand:
                     )
                 )
                 if self.dry_run:  # Otherwise the summary has it.
-                    lines += [f"Advice: {advice}" for advice in list_advice(subject)]
+                    lines += [f"Advice: {advice}" for advice in subject.list_advice()]
                 if self.dry_run and self.continued and earlier:
                     fingerprints = self._compute_fingerprints(kube, subject)
                     lines.append(describe_continuation(self.continued, earlier, fingerprints))
@@ -224,13 +222,13 @@ class FindCommand:
         """Returns whether the user has left the number of a service's users to the search."""
         paths = {setting.partition("=")[0] for setting in self.request.settings}
         is_set = bool(paths & {"load", "load.users"}) if subject.is_discovered else "users" in subject.load
-        return subject.is_service and not is_set and "arrival" not in subject.load
+        return isinstance(subject, Service) and not is_set and "arrival" not in subject.load
 
     def _name_workloads(self, subject: Subject) -> Subject:
         """Returns the subject with the workloads that options name. Raises CliError."""
         options = {"--protect": self.protected, "--disposable": self.disposable, "--optional": self.optional}
         members = subject.build_data_rule().members
-        check_workload_names(members, subject.front, options, is_service=subject.is_service)
+        check_workload_names(members, subject.front, options, is_service=isinstance(subject, Service))
         return replace(subject, protected=self.protected, disposable=self.disposable, optional=self.optional)
 
     def _parse_budget(self) -> float | None:
@@ -334,7 +332,7 @@ class FindCommand:
                 else:
                     return None
                 started = time.monotonic()  # Like the trial, choosing the load does not count.
-                return subject.use_generated_load(supplied, [*dropped, *subject.left_out_operations])
+                return _use_generated_load(subject, supplied, [*dropped, *subject.left_out_operations])
 
             runner = ClusterRunner(
                 kube, operator, subject, folder, self.console, show_progress, open_page=self.open_page
@@ -348,7 +346,7 @@ class FindCommand:
                     supplied = stack.enter_context(
                         supply_headers(kube, subject.namespace, self.headers, request)
                     )
-                    subject = subject.use_generated_load(supplied, generator.list_candidates())
+                    subject = _use_generated_load(subject, supplied, generator.list_candidates())
                     results.notes += generator.notes
                     started = time.monotonic()
                 if generator and generator.unseen_jobs:
@@ -416,3 +414,9 @@ class FindCommand:
         for setting in select_repeated_settings(self.request.settings, subject.source.applied):
             options += ["--set", setting]
         return [*options, *self.repeat_options, *self.target.arguments]
+
+
+def _use_generated_load(subject: Subject, request: RunRequest, left_out: Sequence[str]) -> Subject:
+    """Returns the subject with the request that names a generated Locust file. Raises CliError."""
+    source = apply_options(subject.source.written, request, subject.source.notes)
+    return replace(subject, source=source, has_generated_load=True, left_out_operations=left_out)

@@ -6,7 +6,6 @@ import shutil
 from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path
-from typing import Final
 
 import msgspec
 
@@ -14,27 +13,7 @@ from faultlab.text import join_names
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.outputs import check_folder
 from faultlab_cli.runs.artifacts import choose_default_folder
-from faultlab_search.find.fingerprints import TEMPLATES
-from faultlab_search.find.results import RESULTS_FILE, Results
-
-MAX_RESULTS_BYTES: Final = 32 * 2**20
-
-
-def read_results(folder: Path) -> Results | None:
-    """Returns the results in a search's folder; None if the folder is missing or empty. Raises CliError."""
-    file = folder / RESULTS_FILE
-    try:
-        if not folder.exists() or not any(folder.iterdir()):
-            return None
-        if file.stat().st_size > MAX_RESULTS_BYTES:
-            raise CliError(f"--continue: {file} is larger than {MAX_RESULTS_BYTES >> 20} MiB")
-        return msgspec.json.decode(file.read_text("utf-8-sig"), type=Results)
-    except OSError as error:
-        raise CliError(
-            f"--continue: expected the folder of a search, but {file}: {error.strerror}"
-        ) from error
-    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
-        raise CliError(f"--continue: {file} is damaged: {error}") from error
+from faultlab_search.find.results import RESULTS_FILE, Results, read_results
 
 
 def describe_continuation(folder: Path, earlier: Results, fingerprints: dict[str, str]) -> str:
@@ -56,7 +35,7 @@ def open_folder(
 
     `named` is the folder of `--continue`, and `earlier` has the results in it. Raises CliError.
     """
-    fingerprints = results.fingerprints or {}
+    fingerprints = results.fingerprints
     obstacle = _find_obstacle(earlier, fingerprints) if earlier else None
     continued = None if obstacle else named
     if out == named:
@@ -98,8 +77,8 @@ def _take_over(results: Results, earlier: Results, folder: Path) -> None:
 
 def _find_obstacle(earlier: Results, fingerprints: dict[str, str]) -> str | None:
     """Returns why an earlier search cannot be continued on this subject, or None if it can."""
-    if earlier.fingerprints is None or TEMPLATES not in earlier.fingerprints:
-        return "an earlier version made it, and did not record all that it tested"
+    if not earlier.fingerprints:
+        return "it did not record all that it tested"
     parts = fingerprints | earlier.fingerprints
     changed = [f"the {part}" for part in parts if earlier.fingerprints.get(part) != fingerprints.get(part)]
     return f"{join_names(changed)} changed" if changed else None

@@ -17,6 +17,7 @@ from faultlab_search.find.findings import Findings, find_again
 from faultlab_search.find.observations import UNRECOVERED_DOUBTS, Observation
 from faultlab_search.find.repairs import Damaged, Repairs
 from faultlab_search.find.results import ExperimentResult
+from faultlab_search.find.services import Service
 from faultlab_search.find.session import OutOfTime, Run, Session
 from faultlab_search.find.subject import Subject
 from faultlab_search.find.trials import (
@@ -308,7 +309,7 @@ class Examiner:
             if growth.workload not in stores
             and growth.level > self._pool_sizes.get((growth.workload, growth.resource), -1)
         ]
-        if growths and is_plain and self._subject.is_service and len(trial.timeline) == 1:
+        if growths and is_plain and isinstance(self._subject, Service) and len(trial.timeline) == 1:
             workloads = join_names(sorted({growth.workload for growth in growths}))
             result = self.results[experiment]
             result.suspicion = f"the resource usage of {workloads} grew, and a leak was not ruled out"
@@ -364,5 +365,5 @@ class Examiner:
         if run.experiment.shape.symptom == "errors":
             result.unaffected_endpoints = list(run.observation.unaffected_endpoints)
             result.failed_endpoints = list(run.observation.failed_endpoints)
-        if run.experiment.shape.partitions and run.experiment.deposes_leader:
+        if run.experiment.deposes_leader and run.experiment.shape.name == "partition":
             self._builder.failover_s = run.observation.failover_s

@@ -2,22 +2,75 @@
 
 import random
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
-from typing import Final
+from dataclasses import KW_ONLY, dataclass
+from typing import Final, Literal, NamedTuple
 
 from faultlab_cli.cluster.kube import Document
-from faultlab_operator.faults.shapes import CATCH_UP_S, SECOND_FAULT_DELAY_S, Aim, Shape
+from faultlab_operator.faults.shapes import CATCH_UP_S, SECOND_FAULT_DELAY_S, Step
 from faultlab_search.discovery.data_safety import DataRule
 from faultlab_search.discovery.workloads import Workload
-from faultlab_search.find.results import PAIR, ExperimentResult
+from faultlab_search.find.results import PAIR_SHAPE, WRITTEN_SHAPE, ExperimentResult
 from faultlab_search.find.timelines import START_S, Entry, append_timeline, build_timeline, get_length_s
 
 FAULT_S: Final = 8
 MAX_FAULT_S: Final = 30
-OPERATIONS_MARGIN: Final = 2.5
-"""A store's fault is planned for this many times the operations that it needs, as it slows the clients."""
 OUTAGE: Final = "0.25"
 """The share of failed requests beyond which a service or an endpoint counts as down."""
+NO_ERRORS: Final = {"check": "errorRate", "during": "fault", "atMost": "0", "ignoreKeepAliveRaces": True}
+CLOCK_SKEW: Final = "3s"
+"""More than the rounding of a token's times to seconds, and less than the usual leeway of its verifier."""
+
+
+class Explanation(NamedTuple):
+    """Why a result counts as a failure, and what usually repairs it. Each is one or two sentences."""
+
+    rule: str
+    remedy: str
+
+
+class Proposal(NamedTuple):
+    """How `faultlab try` proposes a shape."""
+
+    verb: str
+    """The first word of the Scenario's name."""
+    why: str
+    count: int = 1
+    """How many targets get it. An optional dependency always does."""
+
+
+@dataclass(frozen=True, eq=False)
+class Shape:
+    """What a search knows about one kind of experiment, on whatever target."""
+
+    name: str
+    _: KW_ONLY
+    found: int = 0
+    """How many bugs of services it reveals in the benchmarks and blind tests. It decides the order."""
+    symptom: Literal["errors", "silence", "slowness"] | None = None
+    """What the target's callers see."""
+    has_spike: bool = False
+    """Whether the load grows while its faults last."""
+    is_severe: bool = False
+    """Whether it is an outage that reveals a weakness of its own, besides those that milder faults reveal."""
+    explanation: Explanation | None = None
+    """Explains a service's broken bound on errors under it, and any failure of a lock."""
+    recovery_remedy: str = ""
+    """What usually repairs a service that does not recover from it."""
+    proposal: Proposal | None = None
+    """None if `try` leaves it to `find`."""
+
+
+PAIR: Final = Shape(PAIR_SHAPE)
+WRITTEN: Final = Shape(WRITTEN_SHAPE)
+
+
+class ShortPeriods(NamedTuple):
+    """The least warm-up and settling of a run. The operator extends each until it has its evidence."""
+
+    warm_up_s: int
+    settle_s: int
+    skips_idle_period: bool = False
+    """Whether the run without faults has already told the targets' work from their background traffic."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -43,17 +96,10 @@ class Experiment:
     """The time that the members that were hit may take to serve again."""
     wait_s: int = 0
     """The longest time that the run may have to wait for pods to be replaced."""
-    reconnects: bool = True
-    """Whether a service's users replace their connections regularly."""
-    deposes_leader: bool = False
-    blocks_all_clients: bool = False
-    """Whether every client has to wait until the fault ends, so that it meets few operations."""
     refusal: str = ""
     """Why the experiment may not run; empty if it may."""
     dependents: Sequence[Workload] = ()
     """The workloads that lose a dependency, directly or not."""
-    is_optional: bool = False
-    """Whether it takes away a workload that `--optional` names, so that no request may fail."""
     build_shorter: Callable[[float], Sequence[Entry]] | None = None
     """Returns the timeline with faults of at most this many seconds. None if they need their length."""
 
@@ -65,9 +111,13 @@ class Experiment:
     @property
     def takes_component_away(self) -> bool:
         """Whether callers lose the component, and nothing else is disturbed."""
-        if self.is_on_link:
-            return self.shape.symptom in ("errors", "silence")
-        return self.shape.kills or self.shape.pauses or self.shape.is_severe
+        is_outage = self.target == self.component and bool(self.killed or self.shape.is_severe)
+        return is_outage or self.shape.symptom in ("errors", "silence")
+
+    @property
+    def deposes_leader(self) -> bool:
+        """Whether a store's leader falls silent, so that another member has to take over."""
+        return self.shape.symptom == "silence" and self.target == "leader" and not self.component
 
     def find_refusal(self, rule: DataRule, timeline: Sequence[Entry] | None = None) -> str:
         """Returns why the rule does not permit the faults, or a `timeline` made of them; empty if it does."""
@@ -110,20 +160,20 @@ def draw_pair(survived: Sequence[Experiment], rng: random.Random) -> Experiment:
         else first.restarts + second.restarts,
         start_s=first.start_s + second.start_s,
         wait_s=first.wait_s + second.wait_s,
-        reconnects=first.reconnects and second.reconnects,
-        blocks_all_clients=first.blocks_all_clients or second.blocks_all_clients,
         dependents=(*first.dependents, *second.dependents),
     )
 
 
-def build_experiment(shape: Shape, target: str, phrase: str, aim: Aim) -> Experiment:
-    """Returns the experiment that applies a shape of the catalogue. `phrase` names the target."""
-    steps = shape.build(aim)
-    preparations = frozenset(index for index, step in enumerate(steps) if step.only_prepares)
-
-    def build_shorter(seconds: float) -> list[Entry]:
-        return build_timeline(shape.build(replace(aim, duration_s=min(seconds, aim.duration_s))))
-
-    title = shape.title.format(phrase)
-    timeline = build_timeline(steps)
-    return Experiment(shape, target, title, timeline, preparations, build_shorter=build_shorter)
+def build_experiment(
+    shape: Shape, target: str, title: str, build: Callable[[float], list[Step]], duration_s: float
+) -> Experiment:
+    """Returns an experiment with the faults that `build` returns for this many seconds."""
+    steps = build(duration_s)
+    return Experiment(
+        shape,
+        target,
+        title,
+        build_timeline(steps),
+        frozenset(index for index, step in enumerate(steps) if step.only_prepares),
+        build_shorter=lambda seconds: build_timeline(build(min(seconds, duration_s))),
+    )

@@ -2,12 +2,16 @@
 
 from typing import Final
 
-from faultlab_operator.faults.shapes import Explanation
+from faultlab.text import join_names
 from faultlab_operator.judge.check_registry import get_declaration
-from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, WORK_RESUMES
-from faultlab_search.find.experiments import Experiment
-from faultlab_search.find.observations import Observation, Violation
-from faultlab_search.find.trials import Trial
+from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, RESTARTS, WORK_RESUMES
+from faultlab_search.discovery.harms import list_restarted
+from faultlab_search.discovery.storage import list_data_mounts
+from faultlab_search.discovery.workloads import Workload
+from faultlab_search.find.experiments import Explanation
+from faultlab_search.find.observations import Violation
+from faultlab_search.find.session import Run
+from faultlab_search.find.subject import Subject
 
 _UNSETTLED: Final = Explanation(
     "Work that the service has accepted must finish. Only work that met the fault may fail.",
@@ -31,19 +35,26 @@ _OF_OTHER_BOUND: Final = Explanation(
 )
 
 
-def explain(
-    experiment: Experiment, trial: Trial, observation: Observation, violation: Violation
-) -> Explanation:
-    """Returns why the violation is a failure under this experiment, and its usual remedy."""
+def explain(subject: Subject, failure: Run, violation: Violation) -> Explanation:
+    """Returns why the run's violation is a failure, and its usual remedy."""
+    explanation = _explain_check(subject, failure, violation)
+    if subject.is_copy and violation.is_proof:
+        return _add_volumes(subject, failure, explanation)
+    return explanation
+
+
+def _explain_check(subject: Subject, failure: Run, violation: Violation) -> Explanation:
+    """Returns the check's own explanation, unless the run or its shape has a more specific one."""
+    experiment, trial, observation = failure
     check = violation.check
     shape = experiment.shape
     declared = get_declaration(check)
     explanation = _OF_DATA if violation.is_proof else _OF_OTHER_BOUND
     if declared.rule:
         explanation = Explanation(declared.rule, declared.remedy)
-    if shape.explanation and not shape.scope:  # A lock's shape has only one way to fail.
+    if shape.explanation and not experiment.component:  # A lock's shape has only one way to fail.
         return shape.explanation
-    if check == "errorRate" and experiment.is_optional:
+    if check == "errorRate" and subject.is_optional(experiment):
         explanation = _OPTIONAL
     elif check == "errorRate":
         explanation = shape.explanation or (explanation if violation.part else _OF_OTHER_BOUND)
@@ -59,3 +70,26 @@ def explain(
     if trial.is_own(violation) and not violation.is_proof:
         return explanation._replace(rule=_OF_OTHER_BOUND.rule)
     return explanation
+
+
+def _add_volumes(subject: Subject, failure: Run, explanation: Explanation) -> Explanation:
+    """Adds the volumes of what the run has restarted. A Compose copy may keep data outside of them."""
+    timeline = failure.trial.timeline
+    restarted: list[Workload] = []
+    for entry in timeline:
+        restarted += list_restarted(entry["fault"], timeline, subject.members)
+    if any(violation.check == RESTARTS for violation in failure.observation.violations):
+        restarted += subject.members  # Any of them may have crashed.
+    if not restarted:
+        return explanation
+    volumes = "; ".join(map(_describe_volumes, dict.fromkeys(restarted)))
+    return Explanation(
+        f"{explanation.rule} Data in memory or outside a volume is lost with its container: {volumes}.",
+        "Keep the data on a volume: Docker keeps a container's own files in a restart, but not when it "
+        f"recreates the container. {explanation.remedy}",
+    )
+
+
+def _describe_volumes(workload: Workload) -> str:
+    paths = [mount.path for mount in list_data_mounts(workload) if mount.outlasts_pod]
+    return f"{workload.name} keeps only {join_names(paths)}" if paths else f"{workload.name} has no volume"

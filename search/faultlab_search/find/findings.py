@@ -5,14 +5,13 @@ from dataclasses import dataclass, field
 from typing import Final, NoReturn
 
 from faultlab.sim.shrink import shrink_list
-from faultlab_operator.faults.shapes import Shape
 from faultlab_operator.judge.steady.catalog import AFTERMATH_CHECKS, RECOVERED
-from faultlab_search.find.experiments import Experiment
+from faultlab_search.find.experiments import PAIR, Experiment, Shape
 from faultlab_search.find.explanations import explain
-from faultlab_search.find.lost_data import explain_lost_data
 from faultlab_search.find.observations import Observation, Violation
 from faultlab_search.find.repairs import Repairs
-from faultlab_search.find.results import PAIR, ExperimentResult, Finding, Results
+from faultlab_search.find.results import ExperimentResult, Finding, Results
+from faultlab_search.find.service_shapes import ServiceShape
 from faultlab_search.find.session import OutOfTime, Run, Session, Stopped
 from faultlab_search.find.subject import Subject
 from faultlab_search.find.timelines import contains_faults, have_same_faults
@@ -148,10 +147,7 @@ class Findings:
         finding = known.finding
         known.source = failure
         known.experiment = experiment
-        explanation = explain(experiment, trial, observation, known.violation)
-        if self._subject.is_copy and known.violation.is_proof:
-            explanation = explain_lost_data(self._subject, failure, explanation)
-        finding.rule, finding.remedy = explanation
+        finding.rule, finding.remedy = explain(self._subject, failure, known.violation)
         finding.minimal = len(trial.timeline) <= 1
         finding.confirmed_after_s = None
         self._adopt(known, failure._replace(trial=trial.keep_only(known.violation, observation.violations)))
@@ -183,7 +179,9 @@ class Findings:
             if source := known.source:
                 try:
                     # Without the backlog that its shape builds up, a fault loses a job only by chance.
-                    if not (known.violation.is_unsettled and known.experiment.shape.scope):
+                    if not (
+                        known.violation.is_unsettled and isinstance(known.experiment.shape, ServiceShape)
+                    ):
                         self._shrink(known)
                     self._repeat(known)
                 finally:

@@ -25,8 +25,6 @@ from faultlab_search.find.subject import Subject
 if TYPE_CHECKING:
     from faultlab_embedded.images.folders.registry import Folder
 
-TEMPLATES: Final = "pod templates"
-"""The part that searches of 0.6.0 and earlier lack."""
 _TOKEN_VOLUME: Final = "kube-api-access-"
 """The API server gives each pod a volume with this prefix and a random name."""
 
@@ -73,7 +71,7 @@ def compute_fingerprints(
             config_maps.discard(manifest["metadata"]["name"])
     parts = {
         "images": _identify_images(kube, members, list_scenario_images(subject.source.applied)),
-        TEMPLATES: {member.name: _describe_template(member) for member in members},
+        "pod templates": {member.name: _describe_template(member) for member in members},
         "ConfigMaps": {name: _identify_object(kube, subject, "configmaps", name) for name in config_maps},
         "Compose project": copy_inputs,
         "load": load,

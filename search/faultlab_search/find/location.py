@@ -11,12 +11,16 @@ from faultlab_cli.cluster.kube import Document, Kube
 from faultlab_cli.errors import CliError
 from faultlab_cli.validation.destination import Destination
 from faultlab_operator.resources.base import API_VERSION
+from faultlab_operator.runs.record import sends_requests
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 from faultlab_search.discovery.inventory import Inventory, build_inventory, read_inventory
-from faultlab_search.discovery.proposals import build_plan
+from faultlab_search.discovery.systems import choose_systems
 from faultlab_search.discovery.workloads import select_workloads
-from faultlab_search.find.source import Source, apply_options
-from faultlab_search.find.subject import Subject
+from faultlab_search.find.locks import Locks
+from faultlab_search.find.services import Service
+from faultlab_search.find.source import apply_options
+from faultlab_search.find.stores import Store
+from faultlab_search.find.subject import Source, Subject
 
 
 def is_scenario_argument(argument: str, destination: Destination) -> bool:
@@ -37,42 +41,37 @@ def discover_subject(
     *,
     has_one_user: bool,
 ) -> Subject:
-    """Returns the service or store that runs in a namespace, with the load that `try` would propose.
+    """Returns the service or store that runs in a namespace, with a default load.
 
     It only reads from the cluster. Raises CliError.
     """
     inventory = read_inventory(kube, namespace, has_one_user=has_one_user)
-    # Only the proposals' system and load are used, and none of their faults.
-    plan = build_plan(inventory, service, logins, watches_links=True, allows_data_loss=True)
-    proposed = plan.scenarios[0]["spec"]
-    load = {key: value for key, value in proposed["load"].items() if key != "reconnectEvery"}
-    spec = {"systems": proposed["systems"], "load": load}
-    if plan.service_port is None:
+    chosen = choose_systems(inventory, service, logins, watches_links=True).systems[0]
+    written = chosen.build_scenario(namespace)
+    if chosen.port is None:
         if service is None:
             _refuse_to_choose_store(inventory)
         if request.locustfiles:
             raise CliError("--locustfile is for a service, and the load goes to a store here: leave it out")
-        spec["expect"] = [{"check": "acknowledgedWritesKept"}]
-    metadata = {"name": namespace[:38].rstrip("-"), "namespace": namespace}
-    written = {"apiVersion": API_VERSION, "kind": "Scenario", "metadata": metadata, "spec": spec}
-    system = proposed["systems"][0]["spec"]
-    members = select_workloads(system["selector"], inventory.workloads)
+        written["spec"]["expect"] = [{"check": "acknowledgedWritesKept"}]
+    members = select_workloads(chosen.spec["selector"], inventory.workloads)
     notes = [f"Left out: {remark}." for remark in inventory.left_out]
     if others := [workload.name for workload in inventory.workloads if workload not in members]:
         notes.append(f"Left out: {', '.join(others)}. `faultlab try {namespace}` says why.")
     source = apply_options(written, request, notes)
     if mistakes := Destination(lambda: kube, namespace=namespace).find_mistakes(source.applied):
         raise CliError("\n  ".join(["these options make the load invalid:", *map(str, mistakes)]))
-    return Subject(
-        source,
-        namespace,
-        source.spec["systems"][0]["spec"],
-        False,
-        inventory,
-        members,
-        is_discovered=True,
-        port=plan.service_port,
+    system = source.spec["systems"][0]["spec"]
+    return _classify(source, system)(
+        source, namespace, system, False, inventory, members, is_discovered=True, port=chosen.port
     )
+
+
+def _classify(source: Source, system: Document) -> type[Subject]:
+    """Returns the kind of subject that the Scenario's load and the system's spec make up."""
+    if not source.spec.get("load"):
+        return Locks
+    return Service if sends_requests(source.load, system) else Store
 
 
 def _refuse_to_choose_store(inventory: Inventory) -> None:
@@ -105,11 +104,12 @@ def locate_subject(kube: Kube, namespace: str, source: Source, *, has_one_user: 
     system = (own[0] if own else _fetch_system(kube, namespace, reference)).get("spec") or {}
     is_external = reference["kind"] == EXTERNAL_SYSTEM_KIND
     has_selector = any("selector" in entry["fault"]["spec"] for entry in source.spec.get("timeline") or ())
+    subject_type = _classify(source, system)
     existing = None
     if (is_external or has_selector or not own) and kube.find(f"/api/v1/namespaces/{namespace}") is not None:
         existing = read_inventory(kube, namespace)
     if not is_external:
-        return Subject(source, namespace, system, is_created_per_run=bool(own), existing=existing)
+        return subject_type(source, namespace, system, is_created_per_run=bool(own), existing=existing)
     try:
         created = build_inventory({"metadata": {"name": namespace, "labels": {CHAOS: "enabled"}}}, manifests)
     except (KeyError, TypeError, AttributeError) as error:
@@ -119,9 +119,11 @@ def locate_subject(kube: Kube, namespace: str, source: Source, *, has_one_user: 
     selector = system.get("selector")
     if existing and select_workloads(selector, existing.workloads):
         whole = read_inventory(kube, namespace, has_one_user=has_one_user, planned=manifests)
-        return Subject(source, namespace, system, False, whole, select_workloads(selector, whole.workloads))
+        return subject_type(
+            source, namespace, system, False, whole, select_workloads(selector, whole.workloads)
+        )
     if members := select_workloads(selector, created.workloads):
-        return Subject(source, namespace, system, True, created, members, existing=existing)
+        return subject_type(source, namespace, system, True, created, members, existing=existing)
     raise CliError(
         f"the selector of {reference['name']} matches no workload, neither in spec.systems nor in namespace "
         f"{namespace}"

@@ -1,16 +1,19 @@
-"""Lists the experiments for a LockComparison. Pure.
+"""A LockComparison as the subject of a search. Pure.
 
 A fault at a random moment rarely meets a holder, so each experiment pauses the holder just before its write.
 Either the pause outlasts the lease, or the servers get a reason to forget the lock while the lease is valid.
 """
 
+from collections.abc import Iterator, Sequence
 from typing import Final
 
-from faultlab_operator.faults.shapes import SHAPES, Aim, Explanation, Shape, Step
-from faultlab_operator.systems.locks import STALE_WRITES_REFUSED
+from faultlab_operator.faults.shapes import SHAPES, Aim, Step
+from faultlab_operator.systems.locks import MUTUAL_EXCLUSION, STALE_WRITES_REFUSED
 from faultlab_operator.systems.locks.members import HOLDER, get_locker_names, list_server_names
 from faultlab_operator.systems.locks.resource import Backend, LockComparisonSpec
-from faultlab_search.find.experiments import Experiment
+from faultlab_search.discovery.data_safety import DataRule
+from faultlab_search.find.experiments import Experiment, Explanation, Shape
+from faultlab_search.find.observations import Observation
 from faultlab_search.find.subject import Subject
 from faultlab_search.find.timelines import build_timeline
 
@@ -40,16 +43,26 @@ VALID_SHARE: Final = 0.75
 """The share of the lease for which a holder is paused if its write must still be in time."""
 
 
-def list_lock_experiments(subject: Subject) -> list[Experiment]:
-    """Returns each shape for each of the comparison's locks, Redlock first."""
-    name = subject.load["system"]["name"]
-    spec = LockComparisonSpec.model_validate(subject.system)
-    experiments = []
-    for backend in sorted(spec.backends, key=lambda backend: backend.type != "redlock"):
-        experiments.append(_build_paused_holder(name, spec, backend))
-        experiments.append(_build_server_fault(CLOCK_JUMP, name, spec, backend))
-        experiments.append(_build_server_fault(FORGETFUL_RESTART, name, spec, backend))
-    return experiments
+class Locks(Subject):
+    """A LockComparison, which has clients of its own."""
+
+    has_load = False
+
+    def list_experiments(self, control: Observation | None, rule: DataRule) -> Iterator[Experiment]:
+        del control, rule  # The spec says all.
+        name = self.load["system"]["name"]
+        spec = LockComparisonSpec.model_validate(self.system)
+        backends = sorted(spec.backends, key=lambda backend: backend.type != "redlock")
+        yield from (_build_paused_holder(name, spec, backend) for backend in backends)
+        for shape in (CLOCK_JUMP, FORGETFUL_RESTART):
+            yield from (_build_server_fault(shape, name, spec, backend) for backend in backends)
+
+    def list_data_checks(self) -> Sequence[str]:
+        # The judge checks the other invariants unasked. A named one must be tested by each run.
+        return (MUTUAL_EXCLUSION,)
+
+    def describe_load(self, place: str) -> str:
+        return f"The clients of {place} are the load."
 
 
 def _pause_before_write(holder: str, spec: LockComparisonSpec, **fields: str) -> Step:

@@ -18,7 +18,6 @@ from faultlab_cli.cluster.kube import Document
 from faultlab_cli.runs import junit
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_operator.runs.record import replace_file
-from faultlab_search.discovery.output import dump_scenarios
 from faultlab_search.find.observations import Observation
 from faultlab_search.find.report import render_report
 from faultlab_search.find.results import RESULTS_FILE, ExperimentResult, Finding, Results
@@ -35,6 +34,7 @@ from faultlab_search.find.summary import (
     format_progress,
     list_grids,
 )
+from faultlab_search.proposals.output import dump_scenarios
 
 _VERDICT_STYLES: Final = {"Pass": "green", "Fail": "red", "Inconclusive": "yellow"}
 _OUTCOME_STYLES: Final = {"survived": "green", "failed": "red", "inconclusive": "yellow", "notTried": "dim"}
@@ -81,11 +81,8 @@ class Output:
                 f"# Written by `faultlab find`. The check {finding.check} failed in a run of this Scenario.\n"
             )
             replace_file(self._folder / finding.scenario, (header + dump_scenarios([scenario])).encode())
-        results = self._results
-        if results.state == "unfinished":
-            # Readers that know no `state` take an empty `stopped` for a finished search.
-            results = msgspec.structs.replace(results, stopped=results.stopped or DOUBTS["unfinished"])
-        replace_file(self._folder / RESULTS_FILE, msgspec.json.format(msgspec.json.encode(results)) + b"\n")
+        content = msgspec.json.format(msgspec.json.encode(self._results))
+        replace_file(self._folder / RESULTS_FILE, content + b"\n")
         self.write_junit()
 
     def write_report(self) -> None:

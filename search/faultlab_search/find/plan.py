@@ -1,4 +1,4 @@
-"""Says where a search's load goes, which faults it may try, what it may restart, and what it misses."""
+"""Says where a search's load goes, which faults it may try, and what it may restart."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -10,7 +10,7 @@ from faultlab_search.find.observations import Observation
 from faultlab_search.find.results import ExperimentResult
 from faultlab_search.find.session import USUAL_CONTROL_S
 from faultlab_search.find.subject import Subject
-from faultlab_search.find.trials import MAX_CHOSEN_USERS, SPIKE_FACTOR, TrialBuilder
+from faultlab_search.find.trials import MAX_CHOSEN_USERS, TrialBuilder
 
 
 def describe_plan(
@@ -39,27 +39,8 @@ def describe_plan(
     if chooses_users:
         yield f"  If that load is too light or too heavy, change its users, to at most {MAX_CHOSEN_USERS}."
     planned = [experiment for experiment in experiments if not experiment.refusal]
-    if subject.is_service and subject.members:
-        members = join_names([member.name for member in subject.members])
-        yield f"  On each link among {members} that carries work:"
-        yield "    reset all or some of its connections, cut it, and lose its responses;"
-        yield f"    slow it down, also under {SPIKE_FACTOR} times the load;"
-        yield "    if its caller may be replaced, do that while the dependency is down;"
-        yield "    if it leads from a worker to a broker with a volume, kill the broker while messages wait;"
-        yield "    for HTTP and gRPC also fail its calls, rate-limit them, and let them hang."
-        yield "  On each of these workloads, if it has work:"
-        shapes: dict[str, list[str]] = {}
-        for experiment in planned:
-            if experiment.target == experiment.component:
-                shapes.setdefault(experiment.target, []).append(experiment.shape.name)
-        yield from (f"    {workload}: {', '.join(names)}" for workload, names in shapes.items())
-        yield "    A workload gets longOutage, vanish and replace only if another workload calls it."
-        if any(experiment.shape.kills for experiment in planned):
-            yield "    A worker may be paused before its kill, so that the kill meets a job."
-        if any(experiment.wait_s for experiment in planned):
-            yield "    replace deletes a pod, and so ignores disruption budgets. So do vanish and coldStart."
-    yield from (f"  {experiment.title}." for experiment in planned if not experiment.component)
-    if budget and not subject.is_lock_comparison:
+    yield from (f"  {line}" for line in subject.describe_faults(planned))
+    if budget and subject.has_load:
         yield "  Combine pairs of the faults that it survives."
     yield f"  By the manifests: {describe_size(subject, experiments, None)}"
     if not subject.is_created_per_run:
@@ -110,18 +91,9 @@ def _describe_load(subject: Subject, generated_load: Sequence[str]) -> str:
         place += f" ({behind[0]})" if behind else ""
     else:
         place = f"{load['system']['kind']} {load['system']['name']}"
-    if subject.is_lock_comparison:
-        return f"The clients of {place} are the load."
-    if generated_load:
-        return f"The load goes to {place}. {generated_load[0]}"
-    if load.get("locustfile"):
-        effect = "It writes whatever your Locust file writes"
-    elif subject.is_service:
-        action = "connects" if subject.system.get("speaks") == "tcp" else "sends GET /"
-        effect = f"It only {action}, and writes nothing itself"
-    else:
-        effect = "It writes data of its own there, and leaves it"
-    return f"The load goes to {place}. {effect}."
+    return (
+        f"The load goes to {place}. {generated_load[0]}" if generated_load else subject.describe_load(place)
+    )
 
 
 def _describe_permissions(rule: DataRule) -> Iterator[str]:
@@ -134,39 +106,12 @@ def _describe_permissions(rule: DataRule) -> Iterator[str]:
         yield f"  Add those that have no data, or may lose it: {' '.join(options)}"
 
 
-def describe_blind_spots(subject: Subject, control: Observation) -> Iterator[str]:
-    """Yields a sentence for each kind of failure that this search cannot see."""
-    if not subject.is_service:
-        if control.members > 1 and not (control.has_leader or subject.is_lock_comparison):
-            yield "No member is known to lead, so the faults hit members at random."
-        return
-    if not subject.load.get("locustfile"):
-        yield "Without --locustfile the load only asks for /, and shows nothing about what that does not use."
-    if not control.has_audit:
-        yield "The load has no audit, so lost or duplicated data is no finding."
-    steady = {link.caller for link in control.steady_links}
-    if unsteady := sorted({link.caller for link in control.traffic or ()} - steady):
-        yield f"The calls of {join_names(unsteady)} are too irregular to show whether they resume."
-    if subject.members and control.traffic is None:
-        yield "The links could not be measured, so only those that the manifests name are tested."
-    elif control.traffic is not None and subject.front:
-        if called := [name for name in control.called_by_unknown if name != subject.front.name]:
-            yield (
-                f"Calls to {join_names(called)} come from an unknown caller, such as a gateway, so no fault "
-                "was aimed at those links."
-            )
-        if idle := list_idle_workloads(subject, control):
-            yield f"The load causes no work in {', '.join(idle)}, so no fault was aimed there."
-            if operations := join_names(subject.left_out_operations, limit=8):
-                yield f"These left-out operations might reach {join_names(idle)}: {operations}."
-
-
 def explain_unreached_stores(subject: Subject, control: Observation) -> str | None:
     """Returns why a search is pointless, if a copy's generated load reaches none of its stores; else None.
 
     An audit shows that the service keeps data by itself, and a link that it has another dependency to lose.
     """
-    idle = list_idle_workloads(subject, control)
+    idle = subject.list_idle_workloads(control)
     stores = [member.name for member in subject.members if member.store and member.name in idle]
     if (
         control.traffic
@@ -179,13 +124,3 @@ def explain_unreached_stores(subject: Subject, control: Observation) -> str | No
         "operations that need a store were left out, for the reasons above, or the service is set up to use "
         "another store, such as SQLite. To search anyway, pass the generated load with --locustfile"
     )
-
-
-def list_idle_workloads(subject: Subject, control: Observation) -> list[str]:
-    """Returns the names of a service's workloads that were measured to get no work."""
-    if control.traffic is None or not (subject.front and subject.is_service):
-        return []
-    busy = {subject.front.name, *control.called_by_unknown}
-    for link in control.traffic:
-        busy |= {link.caller, link.callee}
-    return [member.name for member in subject.members if member.name not in busy]

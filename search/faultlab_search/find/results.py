@@ -1,15 +1,19 @@
-"""`find.json`: what a search found, and what became of each experiment."""
+"""`find.json`: what a search found, and what became of each experiment. This is its only reader."""
 
-from typing import Final, Literal
+from pathlib import Path
+from typing import Any, Final, Literal
 
 import msgspec
 
-from faultlab_operator.faults.shapes import Shape
+from faultlab_cli.errors import CliError
 
 RESULTS_FILE: Final = "find.json"
-PAIR: Final = Shape("pair")
+FORMAT: Final = 2
+"""The number of today's form of the file. A new one needs a step in `upgrade_search`."""
+MAX_RESULTS_BYTES: Final = 32 * 2**20
+PAIR_SHAPE: Final = "pair"
 """The shape of an experiment that combines two others."""
-WRITTEN: Final = Shape("timeline")
+WRITTEN_SHAPE: Final = "timeline"
 """The shape of the experiment that runs the Scenario's own timeline."""
 
 Outcome = Literal["survived", "failed", "inconclusive", "notTried"]
@@ -50,12 +54,12 @@ class ExperimentResult(msgspec.Struct, rename="camel"):
 
     @property
     def is_pair(self) -> bool:
-        return self.shape == PAIR.name
+        return self.shape == PAIR_SHAPE
 
     @property
     def is_combined(self) -> bool:
         """Whether it is a pair or the Scenario's own timeline, which have no place in the grid."""
-        return self.shape in (PAIR.name, WRITTEN.name)
+        return self.shape in (PAIR_SHAPE, WRITTEN_SHAPE)
 
     @property
     def is_decided(self) -> bool:
@@ -139,8 +143,9 @@ class Results(msgspec.Struct, rename="camel"):
     """The weaknesses that the manifests show. They are no findings."""
     exception: str | None = None
     """The first exception that the Locust file raised in any run, with its place."""
-    fingerprints: dict[str, str] | None = None
-    """A digest of each part of the subject that `--continue` needs unchanged. None in files of 0.4.0."""
+    fingerprints: dict[str, str] = {}
+    """A digest of each part of the subject that `--continue` needs unchanged. Empty if not recorded."""
+    format: int = FORMAT
 
     def add_note(self, note: str) -> None:
         """Adds a note, unless the search has it already."""
@@ -181,3 +186,44 @@ class Results(msgspec.Struct, rename="camel"):
         if self.findings:
             return 1
         return 0 if self.doubt is None else 2
+
+
+def read_results(folder: Path) -> Results | None:
+    """Returns the results in a search's folder; None if the folder is missing or empty. Raises CliError."""
+    file = folder / RESULTS_FILE
+    try:
+        if not folder.exists() or not any(folder.iterdir()):
+            return None
+        if file.stat().st_size > MAX_RESULTS_BYTES:
+            raise CliError(f"--continue: {file} is larger than {MAX_RESULTS_BYTES >> 20} MiB")
+        stored = msgspec.json.decode(file.read_text("utf-8-sig"), type=dict[str, Any])
+        return msgspec.convert(upgrade_search(stored, file), Results)
+    except OSError as error:
+        raise CliError(
+            f"--continue: expected the folder of a search, but {file}: {error.strerror}"
+        ) from error
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise CliError(f"--continue: {file} is damaged: {error}") from error
+
+
+def upgrade_search(stored: dict[str, Any], file: Path) -> dict[str, Any]:
+    """Returns the content of a find.json in today's form. The file itself stays as it is.
+
+    Raises CliError if a later release wrote it, and msgspec.ValidationError if it is damaged.
+    """
+    number = msgspec.convert(stored.get("format", 1), int)
+    if number > FORMAT:
+        raise CliError(
+            f"--continue: a later release wrote {file}, in format {number}, and this one reads formats up to "
+            f"{FORMAT}: upgrade Faultlab, or choose another folder"
+        )
+    if number == FORMAT:
+        return stored
+    # 0.4.0 recorded no state and no fingerprints. Those of 0.5.0 and 0.6.0 miss changes to the pods.
+    fingerprints = msgspec.convert(stored.get("fingerprints") or {}, dict[str, str])
+    return {
+        "state": "stopped" if stored.get("stopped") else "finished",
+        **stored,
+        "fingerprints": fingerprints if "pod templates" in fingerprints else {},
+        "format": FORMAT,
+    }

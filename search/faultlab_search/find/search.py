@@ -10,34 +10,33 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from faultlab.text import format_count
+from faultlab.text import format_count, join_names
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.steady.catalog import ERRORS_STOP
 from faultlab_operator.runs.lead import explain_withheld
-from faultlab_search.find.dependencies import describe_dependencies
 from faultlab_search.find.examiner import Examiner
 from faultlab_search.find.experiments import (
+    WRITTEN,
     Experiment,
     draw_pair,
 )
 from faultlab_search.find.findings import Findings
 from faultlab_search.find.observations import Observation
 from faultlab_search.find.plan import (
-    describe_blind_spots,
     describe_size,
     explain_unreached_stores,
-    list_idle_workloads,
 )
 from faultlab_search.find.planner import list_experiments
 from faultlab_search.find.repairs import Repairs
-from faultlab_search.find.results import WRITTEN, Link, Results
-from faultlab_search.find.services import list_advice
+from faultlab_search.find.results import Link, Results
+from faultlab_search.find.services import Service
 from faultlab_search.find.session import OutOfTime, Recorder, Runner, Session, Stopped
 from faultlab_search.find.subject import Subject
 from faultlab_search.find.trials import WANTED_REQUESTS_PER_S, Trial, TrialBuilder
 
 MAX_UNUSABLE_DRAWS: Final = 100
 """The search ends once this many pairs in a row were tried already, or do not fit into the budget."""
+MAX_NAMED_ENDPOINTS: Final = 8
 MAX_BACKLOG_S: Final = 15
 """Workers that need longer after a run without faults would not finish within `auditTimeout` after one."""
 
@@ -79,7 +78,7 @@ class Search:
 
     def run(self) -> None:
         """Searches until the budget is spent, nothing is left to try, or the subject stays damaged."""
-        self._results.advice = list(list_advice(self._subject))
+        self._results.advice = list(self._subject.list_advice())
         self._session.save()
         try:
             self._plan(self._watch())
@@ -89,7 +88,7 @@ class Search:
         else:
             self._results.state = "finished"
         finally:
-            self._results.notes += describe_dependencies(self._subject, self._results)
+            self._results.notes += _describe_dependencies(self._subject, self._results)
             if (usual := self._session.usual_errors).counts:
                 self._results.add_note(f"Some errors need no fault: without any, {usual.describe()}.")
             self._examiner.suspect_survivors()
@@ -101,7 +100,7 @@ class Search:
         control = self._run_control(trial)
         if control.verdict == "Pass" and (reason := explain_unreached_stores(self._subject, control)):
             self._check_services()  # A service that keeps exiting would be the true cause.
-            self._results.notes += describe_blind_spots(self._subject, control)
+            self._results.notes += self._subject.describe_blind_spots(control)
             raise Stopped(reason)
         if self._chooses_users and not control.violations and (users := self._builder.choose_users(control)):
             purpose = f"Watch it with {users} users, for about {WANTED_REQUESTS_PER_S} requests a second"
@@ -150,13 +149,13 @@ class Search:
         results = self._results
         self._builder.control = control
         results.dropped_checks |= self._builder.dropped_checks
-        if control.withheld_logs and subject.is_service:
+        if control.withheld_logs and isinstance(subject, Service):
             results.dropped_checks[ERRORS_STOP.name] = explain_withheld(control.withheld_logs)
-        for note in (*self._builder.notes, *describe_blind_spots(subject, control)):
+        for note in (*self._builder.notes, *subject.describe_blind_spots(control)):
             results.add_note(note)
         members = sorted(subject.members, key=lambda member: member is not subject.front)
         results.workloads = [member.name for member in members]
-        results.idle_workloads = list_idle_workloads(subject, control)
+        results.idle_workloads = subject.list_idle_workloads(control)
         links = [Link(link.caller, link.callee) for link in control.traffic or ()]
         results.links = list(dict.fromkeys([*results.links, *links]))
         for result in results.experiments:
@@ -190,7 +189,7 @@ class Search:
     def _go_deeper(self) -> None:
         """Spends the rest of the budget on the survived faults at full length, and then on pairs of them."""
         for experiment, result in self._outcomes.items():
-            if result.outcome == "survived" and result.shortened and self._subject.is_service:
+            if result.outcome == "survived" and result.shortened and isinstance(self._subject, Service):
                 self._examiner.examine(experiment, in_full=True)
                 self._findings.refine()
         for pair in self._draw_pairs():
@@ -227,7 +226,7 @@ class Search:
         tried = {result.title for result in self._results.experiments}
         unusable = 0
         # Each experiment on a lock already combines the faults that it needs.
-        while len(singles) > 1 and unusable < MAX_UNUSABLE_DRAWS and not self._subject.is_lock_comparison:
+        while len(singles) > 1 and unusable < MAX_UNUSABLE_DRAWS and self._subject.has_load:
             pair = draw_pair(singles, self._session.rng)
             if (
                 pair.title in tried
@@ -249,3 +248,16 @@ class Search:
                 if result.target == experiment.target and result.unaffected_endpoints is not None:
                     return self._builder.build(experiment, seed, result.unaffected_endpoints)
         return self._builder.build(experiment, seed)
+
+
+def _describe_dependencies(subject: Subject, results: Results) -> Iterator[str]:
+    """Yields a line for each link without which endpoints failed, unless `--optional` names its callee."""
+    for link in results.links:
+        failed: set[str] = set()
+        for result in results.experiments:
+            if result.target == link.name:
+                failed.update(result.failed_endpoints)
+        if not failed or link.callee in subject.optional:
+            continue
+        names = join_names(sorted(failed), limit=MAX_NAMED_ENDPOINTS)
+        yield f"While {link.name} failed, so did {names}. If that is a bug, add --optional {link.callee}."

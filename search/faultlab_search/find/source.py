@@ -3,7 +3,7 @@
 import contextlib
 import copy
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final
 
 import yaml
@@ -27,6 +27,7 @@ from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.systems.locks import MUTUAL_EXCLUSION, STALE_WRITES_REFUSED
 from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonSpec
+from faultlab_search.find.subject import Source, list_comparisons
 
 MIN_LEASE: Final = Duration("8s")
 """Long enough for a busy kubelet to restart a lock's server."""
@@ -34,30 +35,6 @@ _LESSON_FIELDS: Final = ("title", "description", "alternatives", "unpreventable"
 """The fields of a Scenario that describe or choose its own faults."""
 _CHOSEN_FIELDS: Final = ("timeline", "nemesis", "expect", "timeout", "seed", "cleanup")
 """The fields that `find` writes for each run. A reproducer has them, so their `--set` is not repeated."""
-
-
-@dataclass(frozen=True)
-class Source:
-    """The Scenario that every run starts from."""
-
-    written: Document
-    """Without the command's options. Reproducers are made from it, since `run` applies the options again."""
-    applied: Document
-    notes: Sequence[str] = ()
-    """What is left out, as sentences."""
-
-    @property
-    def spec(self) -> Document:
-        """The spec with the command's options applied."""
-        return dict(self.applied["spec"])
-
-    @property
-    def load(self) -> Document:
-        """The spec's load. A LockComparison has its own clients, so its load only names the system."""
-        if load := self.spec.get("load"):
-            return dict(load)
-        (comparison,) = _list_comparisons(self.spec)
-        return {"system": {"kind": comparison["kind"], "name": comparison["metadata"]["name"]}}
 
 
 def read_source(request: RunRequest, destination: Destination) -> Source:
@@ -74,7 +51,7 @@ def read_source(request: RunRequest, destination: Destination) -> Source:
             del spec["load"]
             notes.append("The load is left out, because a LockComparison has its own clients.")
     if not spec.get("load"):
-        if len(_list_comparisons(spec)) != 1:
+        if len(list_comparisons(spec)) != 1:
             raise CliError(
                 f"{file}: find needs a load, whose history shows the failures: write spec.load, or exactly "
                 "one LockComparison in spec.systems"
@@ -99,7 +76,7 @@ def _lengthen_lease(source: Source, request: RunRequest) -> Source:
         return source
     reason = "a restart or a clock jump shows a second holder only if it takes effect within the lease"
     written = copy.deepcopy(source.written)
-    for comparison in _list_comparisons(written["spec"]):
+    for comparison in list_comparisons(written["spec"]):
         comparison["spec"] = {**(comparison.get("spec") or {}), "lease": str(MIN_LEASE)}
     note = f"The lease is raised to {MIN_LEASE}, because {reason}. --set lease={_get_lease(source)} keeps it."
     longer = apply_options(written, request, [*source.notes, note])
@@ -109,14 +86,8 @@ def _lengthen_lease(source: Source, request: RunRequest) -> Source:
 
 
 def _get_lease(source: Source) -> Duration:
-    (comparison,) = _list_comparisons(source.spec)
+    (comparison,) = list_comparisons(source.spec)
     return LockComparisonSpec.model_validate(comparison.get("spec") or {}).lease
-
-
-def _list_comparisons(spec: Document) -> list[Document]:
-    """Returns the LockComparisons that a Scenario creates."""
-    systems = get_list_entries(spec, "systems")
-    return [system for system in systems if system.get("kind") == LockComparison.kind_name]
 
 
 def _wrap_comparison(manifest: Manifest) -> Manifest:
@@ -197,7 +168,7 @@ def apply_options(written: Document, request: RunRequest, notes: Sequence[str]) 
     applied = apply_request(copy.deepcopy(written), request).document
     if applied["spec"].get("nemesis"):
         raise CliError("--set nemesis: find chooses the faults, so leave it out")
-    if not applied["spec"].get("load") and len(_list_comparisons(applied["spec"])) != 1:
+    if not applied["spec"].get("load") and len(list_comparisons(applied["spec"])) != 1:
         raise CliError("--set: find needs a load, or exactly one LockComparison in spec.systems")
     _convert_anomalies(applied["spec"])
     return Source(written, applied, notes)

@@ -1,26 +1,62 @@
 """What `find` tests: the Scenario that every run starts from, and the workloads behind it."""
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
+# The default of a method ignores the parameters that its overrides need.
+# ruff: noqa: ARG002
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import cached_property
+from typing import ClassVar
 
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.replacement import CONSENT_LABEL
-from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.kube import Document
-from faultlab_operator.runs.record import sends_requests
+from faultlab_cli.errors import CliError
+from faultlab_operator.overrides import get_list_entries
+from faultlab_operator.systems.locks.resource import LockComparison
 from faultlab_search.discovery.data_safety import DataRule
 from faultlab_search.discovery.harms import may_restart_in_outage
 from faultlab_search.discovery.inventory import Inventory
 from faultlab_search.discovery.service_ports import ServicePort
 from faultlab_search.discovery.workloads import Workload, select_by_labels
-from faultlab_search.find.observations import Traffic
-from faultlab_search.find.source import Source, apply_options
+from faultlab_search.find.experiments import Experiment, ShortPeriods
+from faultlab_search.find.observations import Observation, Traffic
 
 
 @dataclass(frozen=True)
-class Subject:
-    """The system under test."""
+class Source:
+    """The Scenario that every run starts from."""
+
+    written: Document
+    """Without the command's options. Reproducers are made from it, since `run` applies the options again."""
+    applied: Document
+    notes: Sequence[str] = ()
+    """What is left out, as sentences."""
+
+    @property
+    def spec(self) -> Document:
+        """The spec with the command's options applied."""
+        return dict(self.applied["spec"])
+
+    @property
+    def load(self) -> Document:
+        """The spec's load. A LockComparison has its own clients, so its load only names the system."""
+        if load := self.spec.get("load"):
+            return dict(load)
+        (comparison,) = list_comparisons(self.spec)
+        return {"system": {"kind": comparison["kind"], "name": comparison["metadata"]["name"]}}
+
+
+@dataclass(frozen=True)
+class Subject(ABC):
+    """The system under test. `Service`, `Store` and `Locks` say how each kind of system is tested.
+
+    In their methods, `control` is the run without faults, or None before that has passed.
+    """
+
+    has_load: ClassVar[bool] = True
+    """False if the system has clients of its own. No load then watches its restarts."""
 
     source: Source
     namespace: str
@@ -51,10 +87,72 @@ class Subject:
     left_out_operations: Sequence[str] = ()
     """The operations that a generated load lacks, and that might reach a further workload."""
 
-    def use_generated_load(self, request: RunRequest, left_out: Sequence[str] = ()) -> "Subject":
-        """Returns the subject with the request that names a generated Locust file. Raises CliError."""
-        source = apply_options(self.source.written, request, self.source.notes)
-        return replace(self, source=source, has_generated_load=True, left_out_operations=left_out)
+    is_proposal: bool = False
+    """Whether `try` plans for it. No run measures it first, and the user reads each Scenario."""
+
+    @abstractmethod
+    def list_experiments(self, control: Observation | None, rule: DataRule) -> Iterator[Experiment]:
+        """Yields an experiment for each shape and each target that it applies to, the best shapes first."""
+
+    @abstractmethod
+    def describe_load(self, place: str) -> str:
+        """Says that the load goes to the place, and whether it writes."""
+
+    def describe_faults(self, planned: Sequence[Experiment]) -> Iterator[str]:
+        """Yields the lines of a plan that say which faults may run."""
+        return (f"{experiment.title}." for experiment in planned)
+
+    def list_data_checks(self) -> Sequence[str]:
+        """Returns the checks of its data, for a Scenario that names none. Audits need no name."""
+        return ()
+
+    def expect_without_faults(self, control: Observation | None) -> list[Document]:
+        """Returns what any sound system of this kind meets in a run without faults."""
+        return []
+
+    def expect_under(
+        self, experiment: Experiment, control: Observation | None, independent_endpoints: Sequence[str]
+    ) -> list[Document]:
+        """Returns what it meets under the experiment, which the `independent_endpoints` must not notice."""
+        return []
+
+    def bound_recovery_s(self, experiment: Experiment, own: Sequence[Document]) -> float | None:
+        """Returns the default bound on recovery, if there is one. `own` has the user's expectations."""
+        return None
+
+    def needs_reconnects(self, experiment: Experiment) -> bool:
+        """Returns whether the load's users replace their connections regularly."""
+        return False
+
+    def blocks_all_clients(self, experiment: Experiment, control: Observation | None) -> bool:
+        """Returns whether every client has to wait until the fault ends, so that it meets few operations."""
+        return False
+
+    def plan_screening(
+        self,
+        experiment: Experiment,
+        expect: Sequence[Document],
+        control: Observation | None,
+        failover_s: float | None,
+    ) -> tuple[float, ShortPeriods] | None:
+        """Returns the seconds of a short run's faults, and its periods. None if it needs a full run."""
+        return None
+
+    def list_advice(self) -> Iterable[str]:
+        """Returns a sentence for each kind of outage that its manifests make certain."""
+        return ()
+
+    def list_idle_workloads(self, control: Observation) -> list[str]:
+        """Returns the names of the workloads that were measured to get no work."""
+        return []
+
+    def describe_blind_spots(self, control: Observation) -> Iterable[str]:
+        """Returns a sentence for each kind of failure that a search cannot see."""
+        return ()
+
+    def is_optional(self, experiment: Experiment) -> bool:
+        """Returns whether it takes away a workload that `--optional` names, so that no request may fail."""
+        return experiment.component in self.optional and experiment.takes_component_away
 
     def build_data_rule(self, *, allows_data_loss: bool = False) -> DataRule:
         """Returns the rule that decides what may be done."""
@@ -118,16 +216,6 @@ class Subject:
         """The load; see `Source.load`."""
         return self.source.load
 
-    @property
-    def is_lock_comparison(self) -> bool:
-        """Whether the system is a LockComparison, whose Scenarios have no `load`."""
-        return not self.source.spec.get("load")
-
-    @property
-    def is_service(self) -> bool:
-        """Whether the load sends requests to a service, rather than operations to a store."""
-        return sends_requests(self.load, self.system)
-
     @cached_property
     def front(self) -> Workload | None:
         """The workload behind the Service that gets the load, or None if there is no such Service."""
@@ -144,3 +232,30 @@ class Subject:
         if inventory.labels.get(CONSENT_LABEL) == "enabled":
             return ""
         return f"the namespace lacks the label {CONSENT_LABEL}=enabled"
+
+
+def list_comparisons(spec: Document) -> list[Document]:
+    """Returns the LockComparisons that a Scenario creates."""
+    systems = get_list_entries(spec, "systems")
+    return [system for system in systems if system.get("kind") == LockComparison.kind_name]
+
+
+def check_workload_names(
+    members: Sequence[Workload],
+    front: Workload | None,
+    options: Mapping[str, Collection[str]],
+    *,
+    is_service: bool,
+) -> None:
+    """Raises CliError unless each option names members, and `--optional` only dependencies of the `front`."""
+    names = [member.name for member in members]
+    for option, chosen in options.items():
+        for name in chosen:
+            if name not in names:
+                raise CliError(
+                    f"{option} {name[:100]}: expected a workload ({', '.join(names) or 'there is none'})"
+                )
+            if option == "--optional" and (not is_service or (front and front.name == name)):
+                raise CliError(
+                    "--optional: expected a dependency of a service, and not what the load goes to"
+                )

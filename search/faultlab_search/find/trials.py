@@ -4,23 +4,17 @@ import copy
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final, NamedTuple
+from typing import Final
 
-import msgspec
-
-from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
-from faultlab_operator.faults.shapes import CLOCK_SKEW, NO_ERRORS
-from faultlab_operator.judge.check_registry import list_default_checks
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
     AFTERMATH_CHECKS,
     ERRORS_STOP,
-    MIN_REQUESTS,
     OBSERVATION_S,
     RECOVERED,
     RESTARTS,
@@ -30,12 +24,10 @@ from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S, MIN_STEADY_RATE
 from faultlab_operator.runs.resource_usage import Resource
-from faultlab_operator.scenario.expectation import MAX_BASELINE_LINKS
 from faultlab_operator.scenario.resource import MIN_OPERATIONS_PER_FAULT
-from faultlab_operator.systems.locks import MUTUAL_EXCLUSION
-from faultlab_search.find.experiments import OPERATIONS_MARGIN, OUTAGE, Experiment
-from faultlab_search.find.observations import MAX_BOUNDED_ENDPOINTS, Growth, Observation, Violation
-from faultlab_search.find.results import WRITTEN, Link
+from faultlab_search.find.experiments import CLOCK_SKEW, NO_ERRORS, WRITTEN, Experiment, ShortPeriods
+from faultlab_search.find.observations import Growth, Observation, Violation
+from faultlab_search.find.results import Link
 from faultlab_search.find.subject import Subject
 from faultlab_search.find.timelines import START_S, Entry, get_length_s, select_entries
 
@@ -44,22 +36,14 @@ RECOVERY_S: Final = 35
 PROMPT_RECOVERY_S: Final = 10
 """The bound for a service that has recovered from the fault at once, or whose user expects it to."""
 SHORT_FAULT_S: Final = 4
-SHORT_SETTLE_S: Final = 3
-FULL_WARM_UP_S: Final = 5
 FULL_PERIODS_S: Final = 10
 """The default warm-up and settling of a Scenario together."""
 IDLE_PERIOD_S: Final = 2
 SPIKE_FACTOR: Final = 3
-SLOW_SHARE_OF_TIMEOUT: Final = 0.625
-"""The share of `requestTimeout` that an endpoint may take while a dependency that it can do without is slow.
-
-By default that allows a timeout of 1 s on the dependency, but not a whole slow round trip.
-"""
 WANTED_REQUESTS_PER_S: Final = 20
 MAX_CHOSEN_USERS: Final = 50
 MAX_CPU_SHARE: Final = 0.4
 """A system that takes more of its machine without any fault lacks the room to work off a backlog."""
-HEALTHY_ERROR_RATE: Final = {"check": "errorRate", "during": "before", "atMost": "0.05"}
 LEAK_ROUNDS: Final = 3
 MAX_EXPECTATIONS: Final = 16
 """The limit of a Scenario's `expect`."""
@@ -74,15 +58,6 @@ _RECONNECT_EVERY: Final = "2s"
 """Several times within a fault, so that old connections hide no outage."""
 _CHECKS_OF_FAULTS: Final = (RECOVERED, ERRORS_STOP.name, "failover", "unavailability")
 _CHECKS_OF_ONE_TIMELINE: Final = ("leaderChanged", "leaderUnchanged")
-
-
-class ShortPeriods(NamedTuple):
-    """The least warm-up and settling of a run. The operator extends each until it has its evidence."""
-
-    warm_up_s: int
-    settle_s: int
-    skips_idle_period: bool = False
-    """Whether the run without faults has already told the targets' work from their background traffic."""
 
 
 @dataclass(frozen=True)
@@ -252,9 +227,7 @@ class TrialBuilder:
 
     def __init__(self, subject: Subject) -> None:
         self._subject = subject
-        self._is_service = subject.is_service
         spec = subject.source.spec
-        self._timeout = Duration(spec.get("requestTimeout", "2s"))
         self.users: int | None = None
         """The number of users, if the search has chosen it."""
         self.failover_s: float | None = None
@@ -282,30 +255,16 @@ class TrialBuilder:
         if self._of_own_timeline:
             self.notes.append("The bounds on single faults apply only to the scenario's own timeline.")
         if not any(_is_safety_check(entry["check"]) for entry in self._own):
-            self._own = [*self._list_default_expectations(subject.load), *self._own]
+            self._own = [*({"check": check} for check in subject.list_data_checks()), *self._own]
         if len(self._own) + len(self._of_own_timeline) > MAX_OWN_EXPECTATIONS:
             self.dropped_checks["some expectations"] = (
                 f"a Scenario has at most {MAX_EXPECTATIONS}: write at most {MAX_OWN_EXPECTATIONS} of your own"
             )
 
-    def _list_default_expectations(self, load: Document) -> list[Document]:
-        """Returns the checks of a store's data. A service has none besides its audits."""
-        if self._is_service:
-            return []
-        if self._subject.is_lock_comparison:
-            # The judge checks the other invariants unasked. Naming one makes a run Inconclusive unless it
-            # tests it.
-            return [{"check": MUTUAL_EXCLUSION}]
-        workload = load.get("workload")
-        checks = CLIENT_WORKLOADS[workload].checks if workload else ("acknowledgedWritesKept",)
-        return [{"check": check} for check in checks]
-
     def build_control(self, title: str, seed: int) -> Trial:
         """Returns the trial without faults."""
         own = [entry for entry in self._own if not _needs_faults(entry)]
-        defaults = self._bound_restarts(0)
-        if self._is_service:
-            defaults += [HEALTHY_ERROR_RATE, self._expect_work()]
+        defaults = [*self._bound_restarts(0), *self._subject.expect_without_faults(self.control)]
         return Trial(title, [], _merge(own, defaults), seed, own_bounds=self._own_bounds, users=self.users)
 
     def build_baseline(self, full: Trial, failed: Observation) -> Trial:
@@ -321,72 +280,34 @@ class TrialBuilder:
             settle_s=math.ceil(length_s),
         )
 
-    def _expect_work(self, experiment: Experiment | None = None) -> Document:
-        """Returns `workResumes` for the steady links of workers, and for those that the experiment disturbs.
-
-        A workload that is called may rightly stop calling another one, once its cache is warm. But a fault
-        on that link keeps the cache from filling, so there the calls must resume.
-        """
-        links = self.control.steady_links if self.control else ()
-        called = {link.callee for link in links}
-        if self._subject.front:
-            called.add(self._subject.front.name)
-        watched = [
-            link
-            for link in links
-            if link.caller not in called
-            or (experiment and experiment.target in (link.callee, Link(link.caller, link.callee).name))
-        ]
-        return {"check": WORK_RESUMES.name, "baseline": msgspec.to_builtins(watched[:MAX_BASELINE_LINKS])}
-
     def _bound_restarts(self, allowed: int | None) -> list[Document]:
         """Returns the bound on restarts, unless any number is allowed or no load could watch them."""
-        if allowed is None or self._subject.is_lock_comparison:
+        if allowed is None or not self._subject.has_load:
             return []
         return [{"check": RESTARTS, "atMost": str(allowed)}]
 
     def build(self, experiment: Experiment, seed: int, independent_endpoints: Sequence[str] = ()) -> Trial:
         """Returns the trial of an experiment, under which the `independent_endpoints` must go on working."""
-        own = [entry for entry in self._own if entry["check"] != "failover" or experiment.deposes_leader]
+        subject = self._subject
         if experiment.shape is WRITTEN:
-            own += self._of_own_timeline
-        defaults = [*self._bound_restarts(experiment.restarts), *experiment.bounds]
-        if experiment.is_optional:
-            defaults.append(NO_ERRORS)
-        if self._is_service:
-            fault_kinds = {entry["fault"]["kind"] for entry in experiment.timeline}
-            defaults += [{"check": name} for name in list_default_checks(fault_kinds)]
-            defaults.append(self._expect_work(experiment))
-            if not (self.control and self.control.withheld_logs):
-                defaults.append({"check": ERRORS_STOP.name})
-        cpu_share = self.control.cpu_share if self.control else 0
-        if experiment.shape.has_spike and SPIKE_FACTOR * cpu_share > MAX_CPU_SHARE:
-            independent_endpoints = ()  # The spike alone may use up the CPU, and so slow them down.
-        check = "errorRate"
-        limit = OUTAGE
-        if experiment.shape.symptom == "slowness":
-            check = "latencyMs"
-            limit = str(round(SLOW_SHARE_OF_TIMEOUT * self._timeout.ms))
-        defaults += [
-            {"check": check, "during": "fault", "endpoint": endpoint, "atMost": limit}
-            for endpoint in independent_endpoints[:MAX_BOUNDED_ENDPOINTS]
+            own = [*self._own, *self._of_own_timeline]
+        else:
+            own = [entry for entry in self._own if entry["check"] != "failover" or experiment.deposes_leader]
+        defaults = [
+            *self._bound_restarts(experiment.restarts),
+            *experiment.bounds,
+            *subject.expect_under(experiment, self.control, independent_endpoints),
         ]
         recovery_s = self.own_recovery_s
-        if recovery_s is None and self._is_service:
-            # The period `after` begins at this bound, so a generous one would loosen the user's bounds.
-            bounds_later = any(entry.get("during") in ("after", "settle") for entry in own)
-            recovery_s = (PROMPT_RECOVERY_S if bounds_later else RECOVERY_S) + experiment.start_s
-        reconnects = self._is_service and experiment.reconnects
-        expect = _merge(own, defaults)
         return Trial(
             experiment.title,
             experiment.timeline,
-            expect,
+            _merge(own, defaults),
             seed,
-            recovery_s=recovery_s,
-            reconnects=reconnects,
+            recovery_s=subject.bound_recovery_s(experiment, own) if recovery_s is None else recovery_s,
+            reconnects=subject.needs_reconnects(experiment),
             wait_s=experiment.wait_s,
-            blocks_all_clients=experiment.blocks_all_clients and not self._is_service,
+            blocks_all_clients=subject.blocks_all_clients(experiment, self.control),
             own_bounds=self._own_bounds,
             users=self.users,
             has_spike=experiment.shape.has_spike,
@@ -394,27 +315,10 @@ class TrialBuilder:
 
     def shorten(self, trial: Trial, experiment: Experiment, control: Observation | None) -> Trial:
         """Returns the trial for screening, whose periods are only as long as their evidence needs."""
-        if experiment.shape is WRITTEN or self._subject.is_lock_comparison:
+        screening = self._subject.plan_screening(experiment, trial.expect, control, self.failover_s)
+        if screening is None or experiment.shape is WRITTEN:
             return trial
-        needed_s = control.seconds_per_fault if control else 0.0
-        if self._is_service:
-            fault_s = self._timeout.seconds + SHORT_FAULT_S / 2
-            if experiment.shape.symptom == "errors" or any("endpoint" in entry for entry in trial.expect):
-                fault_s = max(fault_s, 1 + 1.5 * needed_s)
-            # Late damage shows in the next run, unless that run has a new copy of the system.
-            settle_s = PROMPT_RECOVERY_S + OBSERVATION_S
-            if not self._subject.is_created_per_run:
-                settle_s = min(settle_s, 5 * needed_s / MIN_REQUESTS)  # Five requests to each main endpoint.
-            is_measured = control is not None and control.traffic is not None
-            # The operator extends the warm-up for the load's requests, but not for the calls that they cause.
-            counts_calls = any(entry["check"] in FAULT_CHECKS for entry in experiment.bounds)
-            periods = ShortPeriods(
-                FULL_WARM_UP_S if counts_calls else 1, max(SHORT_SETTLE_S, math.ceil(settle_s)), is_measured
-            )
-        else:
-            failover_s = math.inf if self.failover_s is None else self.failover_s
-            fault_s = max(OPERATIONS_MARGIN * needed_s, 2 * failover_s + 1)
-            periods = ShortPeriods(2, 2)
+        fault_s, periods = screening
         # A bound of the user's on the time of the fault would mean something else for a shorter fault.
         has_own_bound = any(entry.get("during") == "fault" for entry in self._own)
         # To show that no request fails takes more requests than a short fault may meet.

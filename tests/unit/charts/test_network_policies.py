@@ -4,8 +4,8 @@ from typing import NamedTuple
 
 import pytest
 
+from faultlab_kube.label_selectors import matches_selector
 from faultlab_operator.children.common import build_child_labels
-from faultlab_search.discovery.workloads import selector_matches
 
 from tests.unit.charts.chart_lab import NAMESPACE, Object, one, render
 
@@ -22,7 +22,7 @@ def matches_peer(peer: Object, own_namespace: str, pod: Pod) -> bool:
     if pod.namespace in ("faultlab", "shop"):
         labels["faultlab.dev/chaos"] = "enabled"
     scope = peer.get("namespaceSelector", {"matchLabels": {"kubernetes.io/metadata.name": own_namespace}})
-    return selector_matches(scope, labels) and selector_matches(peer.get("podSelector", {}), pod.labels)
+    return matches_selector(scope, labels) and matches_selector(peer.get("podSelector", {}), pod.labels)
 
 
 def admits(objects: list[Object], direction: str, pod: Pod, other: Pod, port: int) -> bool:

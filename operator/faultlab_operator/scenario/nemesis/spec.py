@@ -11,15 +11,11 @@ from faultlab_operator.resources.duration import PATTERN, Duration
 TargetName = Literal["one", "minority", "majority", "all"]
 
 _RANGE: Final = f"^{PATTERN[1:-1]}(-{PATTERN[1:-1]})?$"
-_SHAPES_FOR_STORES: Final = (
-    *("partition", "oneWay", "flapping", "pause", "kill", "killAndRestart", "powerFailure"),
-    *("killDuringPartition", "killAfterPartition", "clock", "cpu", "delay", "reset"),
-)
 
 
 def list_nemesis_faults() -> dict[str, Shape]:
     """Returns the shapes that a nemesis can draw, by name."""
-    return {name: SHAPES[name] for name in _SHAPES_FOR_STORES} | collect_declared_shapes()
+    return {**SHAPES, **collect_declared_shapes()}
 
 
 def outline_steps(shape: Shape, duration_ms: int = 1000) -> list[Step]:

@@ -12,14 +12,13 @@ from faultlab_operator.faults.shapes import SHAPES, Aim, Shape, collect_declared
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.scenario.manifests import fill_defaults
 
-MEMBERS = Aim({"members": ["demo-0", "demo-1"]}, 5, http_port=80)
-LINK = Aim({"labels": {"app": "db"}}, 2.5, caller={"labels": {"app": "web"}}, http_port=80, percent=50)
+MEMBERS = Aim({"members": ["demo-0", "demo-1"]}, 5)
+LINK = Aim({"labels": {"app": "db"}}, 2.5, caller={"labels": {"app": "web"}})
 AIMS = [
     MEMBERS,
     replace(MEMBERS, is_minority=True, rng=random.Random(1)),
-    Aim({"role": "leader"}, 1, container="store", http_port=80, data_path="/data"),
+    Aim({"role": "leader"}, 1, container="store", data_path="/data"),
     LINK,
-    replace(LINK, is_grpc=True),
 ]
 
 
@@ -44,10 +43,6 @@ def admit_steps(admission: Admission, shape: Shape, aim: Aim) -> None:
 def test_a_shape_is_admitted_for_every_aim(admission: Admission, name: str) -> None:
     for aim in AIMS:
         admit_steps(admission, SHAPES[name], aim)
-
-
-def test_responses_can_be_lost_without_http(admission: Admission) -> None:
-    admit_steps(admission, SHAPES["loseResponse"], replace(LINK, http_port=None))
 
 
 @pytest.mark.parametrize("name", collect_declared_shapes())

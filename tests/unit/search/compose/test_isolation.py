@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from faultlab_kube.label_selectors import matches_selector
 from faultlab_search.compose import isolation
 from faultlab_search.compose.translation import SERVICE_LABEL
-from faultlab_search.discovery.workloads import selector_matches
 
 
 @pytest.mark.parametrize(
@@ -27,8 +27,8 @@ from faultlab_search.discovery.workloads import selector_matches
 def test_the_policy_admits_only_the_copy_dns_and_the_lab(namespace, labels, is_admitted) -> None:
     def matches(peer: dict) -> bool:
         scope = peer.get("namespaceSelector", {"matchLabels": {"kubernetes.io/metadata.name": "copy"}})
-        is_in_scope = selector_matches(scope, {"kubernetes.io/metadata.name": namespace})
-        return is_in_scope and selector_matches(peer["podSelector"], labels)
+        is_in_scope = matches_selector(scope, {"kubernetes.io/metadata.name": namespace})
+        return is_in_scope and matches_selector(peer["podSelector"], labels)
 
     pods, dns = isolation.build_egress_policy("lab")["spec"]["egress"]
     assert {entry["port"] for entry in dns["ports"]} == {53}

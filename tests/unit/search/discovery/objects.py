@@ -9,16 +9,16 @@ from faultlab.contract.labels import SYSTEM_KIND
 from faultlab_embedded.schema.cel import CelRules
 from faultlab_embedded.schema.structural import prune, set_defaults
 from faultlab_embedded.schema.validation import validate
-from faultlab_operator.api import KINDS
 from faultlab_operator.api.generate import build_crd
+from faultlab_operator.kinds import KINDS
 from faultlab_operator.scenario.dry_run import find_unsupported_expectations
 from faultlab_operator.scenario.manifests import build_fault_manifest
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems.existing.resource import ExistingSystem
 from faultlab_operator.systems.existing.selection import check_selector, matches_selector
 from faultlab_search.discovery.inventory import Inventory, build_inventory
-from faultlab_search.discovery.output import describe_plan
-from faultlab_search.discovery.proposals import Plan, build_plan
+from faultlab_search.proposals.output import describe_plan
+from faultlab_search.proposals.plan import Plan, build_plan
 
 Object = dict[str, Any]
 build_full_plan = partial(build_plan, allows_data_loss=True)

@@ -1,5 +1,6 @@
 """`faultlab try` finds where users arrive, proposes few experiments that can run, and names the rest."""
 
+from collections import Counter
 from dataclasses import replace
 from typing import Any
 
@@ -8,8 +9,8 @@ import pytest
 
 from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
-from faultlab_operator.judge.steady.catalog import POD_CHECKS
 from faultlab_search.discovery.inventory import read_inventory
+from faultlab_search.find.experiments import NO_ERRORS
 
 from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.search.discovery.objects import (
@@ -32,7 +33,7 @@ WEB = container("web", "example.org/web:1", port=8080)
 
 
 def entrance(*objects: Object) -> str:
-    found = build_full_plan(inventory(*objects)).service_port
+    found = build_full_plan(inventory(*objects)).systems[0].port
     assert found is not None
     return found.service
 
@@ -158,18 +159,18 @@ def test_every_caller_without_a_service_is_a_worker_and_is_only_killed() -> None
     found, text = proposed(*objects), plan_text(*objects)
     assert (
         " ".join(found)
-        == "starve-shop cut-jobs restart-shop kill-shop kill-load-tester kill-worker kill-jobs"
+        == "slow-shop starve-shop fail-shop cut-jobs restart-shop delete-shop kill-shop kill-load-tester "
+        "kill-worker kill-jobs kill-beat"
     )
     assert members(found["kill-shop"], *objects) == "shop jobs load-tester worker beat"
     for remark in (
         "idle has no Service",
-        "beat: behind no",
         "audit",
     ):
         assert remark in text
 
 
-def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
+def test_a_graph_of_services_gets_a_few_experiments_of_each_shape_and_all_for_an_optional_one() -> None:
     objects = (
         *app("site", A_ADDR="stock:1000", B_ADDR="booking:1000", C_ADDR="reviews:1000", D_ADDR="search:1000"),
         *app("booking", A_ADDR="stock:1000", B_ADDR="tickets:1000", C_ADDR="sessions:6379"),
@@ -177,24 +178,25 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
         *app("sessions", 6379),
         *(manifest for name in ("booking-db", "stock-db", "search-db") for manifest in app(name, 27017)),
     )
-    found = proposed(*objects, optional=("reviews",))
-    assert list(found) == [
-        *("slow-booking-db", "slow-stock", "fail-stock", "starve-site", "cut-reviews", "cut-sessions"),
-        *("cut-tickets", "restart-site", "kill-site", "kill-stock", "kill-sessions", "kill-stock-db"),
-    ]
-    bounds = {
-        name: [
-            expectation.get("atMost")
-            for expectation in spec["expect"]
-            if expectation["check"] not in POD_CHECKS
-        ]
-        for name, spec in found.items()
+    verbs = Counter(name.partition("-")[0] for name in proposed(*objects))
+    assert verbs == {"slow": 2, "starve": 1, "fail": 1, "cut": 3, "restart": 1, "delete": 1, "kill": 6}
+    assert {"cut-tickets", "kill-tickets"} <= proposed(*objects, optional=("tickets",)).keys()
+    assert "cut-tickets" not in proposed(*objects)
+    assert_mentions(plan_text(*objects), "Left out", "search-db", "short")
+
+
+def test_the_bounds_on_restarts_allow_for_the_probes_of_the_faults_own_targets() -> None:
+    web, ads = app("web", replicas=3, A_ADDR="ads:8080"), app("ads", replicas=2)
+    for objects in (web, ads):
+        main_of(objects)["livenessProbe"] = {"httpGet": {"port": 8080}}
+    found = proposed(*web, *ads)
+    restarts = {name: spec["expect"][0]["atMost"] for name, spec in found.items()}
+    assert {name: bound for name, bound in restarts.items() if bound != "0"} == {
+        "starve-web": "1",
+        "cut-ads": "2",
     }
-    assert bounds["cut-reviews"] == ["0.05", "1s", "10s"]
-    assert bounds["cut-tickets"] == ["10s"]
-    assert bounds["kill-stock"] == ["30s"]
-    assert bounds["restart-site"] == ["0", "10s"]
-    assert_mentions(plan_text(*objects), "Left out: search-db, booking", "short")
+    keep_connections = [name for name, spec in found.items() if "reconnectEvery" not in spec["load"]]
+    assert keep_connections == ["restart-web", "delete-ads", "evict-web", "kill-web"]
 
 
 @pytest.mark.slow
@@ -207,52 +209,9 @@ def test_every_kind_of_proposal_passes_the_rules_of_its_resources() -> None:
         build_full_plan(inventory(*database), logins=["db=login"]),
     )
     assert [" ".join(validated(plan, with_rules=True)) for plan in plans] == [
-        "slow-db starve-web cut-zone restart-web evict-web kill-web kill-db",
+        "slow-db starve-web restart-web evict-web kill-web kill-db",
         "kill-db",
     ]
-
-
-def bounds_on_pods(spec: Object) -> tuple[str | None, ...]:
-    """The fewest ready endpoints, the most restarts, and how often users reconnect."""
-    bounds = {
-        expectation["check"]: expectation.get("atLeast") or expectation.get("atMost")
-        for expectation in spec["expect"]
-    }
-    return bounds.get("readyEndpoints"), bounds.get("restarts"), spec["load"].get("reconnectEvery")
-
-
-def test_the_bounds_on_endpoints_and_restarts_allow_for_the_faults_own_targets() -> None:
-    web = app("web", replicas=3, A_ADDR="cache:6379", B_ADDR="db:5432", C_ADDR="ads:8080")
-    objects = (*web, *app("cache", 6379), *app("db", 5432), *app("ads", replicas=2))
-    assert {
-        name: bounds_on_pods(spec) for name, spec in proposed(*objects, optional=("cache", "ads")).items()
-    } == {
-        "slow-db": ("3", "0", "2s"),
-        "fail-ads": ("3", "0", "2s"),
-        "starve-web": ("2", "1", "2s"),
-        "cut-cache": ("3", "0", "2s"),
-        "cut-ads": ("3", "2", "2s"),
-        "cut-zone": ("2", "1", "2s"),
-        "restart-web": ("1", "0", None),
-        "evict-web": (None, "0", None),
-        "kill-web": ("2", "0", None),
-        "kill-db": (None, "0", "2s"),
-    }
-    assert_mentions(plan_text(*objects), "at most 5 %", "at least 2 ready", "no restart", "back to normal")
-
-
-@pytest.mark.parametrize(("replicas", "least"), [(1, None), (2, "1"), (40, "35")])
-def test_a_kill_may_take_one_endpoint_and_among_many_a_tenth_more(replicas: int, least: str | None) -> None:
-    assert bounds_on_pods(proposed(*app("web", replicas=replicas))["kill-web"])[0] == least
-
-
-def test_a_service_that_leads_to_the_primary_alone_has_one_endpoint() -> None:
-    roles = enumerate(("primary", "replica", "replica"))
-    pods = [pod(f"web-{number}", f"app=web role={role}", "Rollout/web", WEB) for number, role in roles]
-    found = proposed(
-        *pods, service("web", "app=web role=primary", 8080), *app("cache", 6379), optional=("cache",)
-    )
-    assert [bounds_on_pods(found[name])[0] for name in ("cut-cache", "kill-web")] == ["1", None]
 
 
 def test_the_bounds_allow_for_a_slow_readiness_probe() -> None:
@@ -263,9 +222,8 @@ def test_the_bounds_allow_for_a_slow_readiness_probe() -> None:
         "periodSeconds": 3,
     }
     found = proposed(*objects)
-    assert (found["kill-web"]["expect"][-1]["atMost"], found["kill-web"]["timeout"]) == ("190s", "7m")
-    assert fault_of(found["restart-web"])["duration"] == "240s"
-    assert "timeout" not in found["starve-web"]
+    assert (found["kill-web"]["expect"][-1]["atMost"], found["kill-web"]["timeout"]) == ("218s", "382s")
+    assert fault_of(found["restart-web"])["duration"] == "243s"
 
 
 def replacements(*objects: Object) -> str:
@@ -276,64 +234,36 @@ def replacements(*objects: Object) -> str:
 
 
 def test_pods_are_replaced_in_the_ways_that_their_controller_allows() -> None:
-    budget = {"kind": "PodDisruptionBudget", "spec": {"selector": {"matchLabels": {"app": "web"}}}}
     daemons = {**workload("web", "app=web", WEB, kind="DaemonSet"), "status": {"desiredNumberScheduled": 3}}
     rollout = [
         pod(f"web-1-{n}", "app=web rollouts-pod-template-hash=1", "ReplicaSet/web-1", WEB) for n in "ab"
     ]
     assert replacements(workload("web", "app=web", WEB)) == "restart-web"
-    assert replacements(workload("web", "app=web", WEB), budget) == "restart-web"
     assert replacements(workload("web", "app=web", WEB, replicas=2)) == "restart-web evict-web"
     assert replacements(workload("web", "app=web", WEB, updateStrategy={"type": "OnDelete"})) == ""
     assert replacements(workload("web", "app=web", WEB, kind="Deployment", paused=True)) == ""
     assert replacements(daemons) == "restart-web"
-    assert replacements(*rollout) == "delete-web evict-web"
+    assert replacements(*rollout) == "evict-web"
     assert replacements(pod("web", "app=web", "", WEB)) == ""
     evict = proposed(*rollout, service("web", "app=web", 8080))["evict-web"]
-    assert evict["expect"][0]["atMost"] == "0"
-    assert fault_of(evict)["target"] == {"labels": {"app": "web"}}
+    assert NO_ERRORS in evict["expect"]
+    assert fault_of(evict)["target"] == {"labels": {"app": "web"}, "mode": "fixed", "value": "2"}
 
 
-def headless(objects: list[Object]) -> list[Object]:
-    objects[1]["spec"]["clusterIP"] = "None"
-    return objects
-
-
-def test_a_backend_is_replaced_if_requests_reach_it_through_a_headless_service() -> None:
-    web, peers = app("web", API_URL="http://api:8080")[0], service("peers", "app=api", 8080, clusterIP="None")
-    assert replacements(web, *app("api")) == "restart-web"
-    assert replacements(web, *headless(app("api"))) == "restart-web restart-api"
-    assert replacements(web, *app("api"), peers) == "restart-web"
-    assert (
-        replacements(app("web", API="api-0.peers:8080")[0], *app("api"), peers) == "restart-web restart-api"
-    )
-    bystanders = *app("admin", 7001, API_HOST="api"), *headless(app("api"))
-    assert replacements(app("web")[0], *bystanders) == "restart-web"
-    paused = headless(app("api"))
-    paused[0]["spec"]["paused"] = True
-    assert replacements(web, *paused) == "restart-web delete-api"
-    bare = pod("api", "app=api", "", WEB), service("api", "app=api", 8080, clusterIP="None")
-    assert replacements(web, *bare) == "restart-web"
-
-
-@pytest.mark.parametrize(("replicas", "bounds_errors"), [(1, False), (2, True)])
-def test_only_a_backend_with_replicas_must_serve_while_it_is_replaced(
-    replicas: int, bounds_errors: bool
-) -> None:
-    move = proposed(*app("web", API_HOST="api"), *headless(app("api", replicas=replicas)))["restart-api"]
-    assert fault_of(move)["target"] == {"labels": {"app": "api"}, "mode": "one"}
-    checks = [expectation["check"] for expectation in move["expect"]]
-    assert ("errorRate" in checks, "recovered" in checks) == (bounds_errors, True)
+def test_a_backend_is_replaced_if_it_is_called_and_has_a_controller() -> None:
+    web = app("web", API_URL="http://api:8080")[0]
+    assert replacements(web, *app("api")) == "restart-web delete-api"
+    assert replacements(app("web")[0], *app("api")) == "restart-web"
+    assert replacements(web, pod("api", "app=api", "", WEB), service("api", "app=api", 8080)) == "restart-web"
 
 
 def test_a_database_is_replaced_only_if_its_data_outlast_the_pod() -> None:
-    web, database = app("web", DB_HOST="db"), headless(app("db", 5432))
-    assert "restart-db" not in proposed(*web, *database)
-    assert_mentions(plan_text(*web, *database), "Left out: replacing the pods of db", "volume")
+    web, database = app("web", DB_HOST="db"), app("db", 5432)
+    assert "delete-db" not in proposed(*web, *database)
     database[0]["spec"]["template"]["spec"]["volumes"] = [
         {"name": "db", "persistentVolumeClaim": {"claimName": "db"}}
     ]
-    assert "restart-db" in proposed(*web, *database)
+    assert "delete-db" in proposed(*web, *database)
 
 
 def test_strimzis_brokers_are_found_by_their_pods() -> None:
@@ -351,10 +281,7 @@ def test_no_proposal_has_more_pods_than_the_lab_takes() -> None:
     assert_mentions(plan_text(*objects), "Deployment big", "250 pods")
     assert "value" not in fault_of(found["slow-api"])["of"]  # A fault on links takes all 40.
     assert fault_of(found["evict-web"])["target"]["value"] == "16"
-    assert "restart-web" in found
-    no_room_to_surge = proposed(*app("web", replicas=240))
-    assert "restart-web" not in no_room_to_surge
-    assert fault_of(no_room_to_surge["delete-web"])["target"]["mode"] == "busiest"
+    assert "fail-api" not in found
     assert fault_of(found["kill-web"])["target"]["mode"] == "busiest"
     with pytest.raises(CliError, match="Deployment web does not fit"):
         proposed(*app("web", replicas=251))
@@ -374,9 +301,9 @@ def test_no_selector_takes_in_a_pod_that_faults_must_not_hit() -> None:
         proposed(*app("web"), pod("twin", "app=web", "", WEB, hostNetwork=True))
 
 
-def test_workloads_of_one_name_get_scenarios_of_different_names() -> None:
-    database = pod("shop-1", "cluster=shop", "Cluster/shop", container("db", "postgres:18"))
-    assert list(proposed(*app("shop"), database))[-2:] == ["kill-shop", "kill-shop-2"]
+def test_long_names_that_begin_alike_get_scenarios_of_different_names() -> None:
+    stores = [manifest for end in "ab" for manifest in app(f"{'x' * 50}{end}", 6379)]
+    assert list(proposed(*app("web"), *stores))[-2:] == [f"kill-{'x' * 43}", f"kill-{'x' * 39}-2"]
 
 
 @pytest.mark.parametrize(
@@ -419,10 +346,3 @@ def test_kinds_that_are_missing_or_forbidden_do_not_stop_discovery() -> None:
     statuses["pods"] = 403
     with pytest.raises(ApiError):
         read_inventory(kube, "ns")
-
-
-def test_an_http_fault_that_is_left_out_is_named_with_the_reason() -> None:
-    front, api = app("web", A="api:8080"), app("api")
-    assert "failing calls" not in plan_text(*front, *api)
-    api[1]["spec"]["ports"].append({"name": "grpc", "port": 9000})
-    assert_mentions(plan_text(*front, *api), "Left out", "calls to api", "several ports")

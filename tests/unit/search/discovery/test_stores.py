@@ -326,17 +326,13 @@ def test_the_login_is_that_of_the_clusters_bootstrap() -> None:
     assert (system["credentials"], system["database"]) == ({"secretName": "owner"}, "shop")
 
 
-def test_behind_a_service_an_operators_primary_is_killed_although_no_label_is_shared() -> None:
+def test_behind_a_service_an_operators_store_is_killed_although_no_label_is_shared() -> None:
     job = pod("backup-x", "job-name=backup", "Job/backup", own())
     objects = *app("web", DATABASE_URL="postgres://app:x@pool/app"), *cloudnativepg(), job
     found = proposed(*objects)
     assert members(found["kill-db"], *objects) == "web db-1 db-2 db-3 pool"
-    assert fault_of(found["kill-db"])["target"]["labels"]["cnpg.io/instanceRole"] == "primary"
+    assert fault_of(found["kill-db"])["target"]["mode"] == "busiest"
     assert "cnpg.io/instanceRole" not in fault_of(found["slow-db"])["of"]["labels"]
-    assert found["kill-db"]["expect"] == [
-        {"check": "restarts", "atMost": "0"},
-        {"check": "recovered", "atMost": "30s"},
-    ]
     assert "kill-pool" in found
     assert_mentions(plan_text(*objects), "Left out: Job backup", "completion")
 
@@ -388,14 +384,6 @@ def test_a_store_with_a_password_is_proposed_once_a_secret_is_named() -> None:
 def test_the_secret_of_a_login_needs_its_label() -> None:
     plan = build_full_plan(inventory(*bitnami_redis()), logins=["r-redis=mine"])
     assert Mentioning("label secret mine faultlab.dev/load=enabled") in plan.prerequisites
-
-
-def test_behind_a_service_a_primary_and_its_replicas_are_cut_off_together() -> None:
-    found = proposed(*app("web"), *bitnami_redis())
-    assert [name for name in found if "redis" in name] == ["cut-r-redis", "kill-r-redis"]
-    assert fault_of(found["cut-r-redis"])["topology"]["with"] == {
-        "labels": {"name": "redis", "instance": "r"}
-    }
 
 
 def test_a_secret_from_which_the_server_takes_user_and_password_is_the_login() -> None:

@@ -9,14 +9,17 @@ import yaml
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.scenario_file import load_series
-from faultlab_operator.faults.shapes import NO_ERRORS
 from faultlab_search.discovery.inventory import Inventory, build_inventory
-from faultlab_search.discovery.output import describe_plan, write_plan
-from faultlab_search.discovery.proposals import build_plan
+from faultlab_search.find.experiments import NO_ERRORS
+from faultlab_search.find.planner import list_experiments
+from faultlab_search.find.trials import TrialBuilder
+from faultlab_search.proposals.output import describe_plan, write_plan
+from faultlab_search.proposals.plan import build_plan
 
 from tests.support import ROOT
 from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.search.discovery.objects import build_full_plan, fault_of, validated
+from tests.unit.search.find.fakes import make_shop
 
 SHOP = list(yaml.safe_load_all((ROOT / "examples/shop/shop.yaml").read_text()))
 
@@ -42,10 +45,10 @@ def faults(found: Inventory, *optional: str) -> dict[str, Any]:
 def test_the_shop_gets_a_scenario_for_each_of_its_parts_and_the_kills_come_last() -> None:
     proposed = faults(inventory(SHOP), "cache")
     assert (
-        " ".join(proposed) == "slow-database starve-web cut-cache cut-zone restart-web kill-web kill-database"
+        " ".join(proposed)
+        == "slow-database starve-web cut-cache restart-web kill-web kill-cache kill-database"
     )
     assert proposed["kill-web"]["target"] == {"labels": {"app": "web"}, "mode": "one"}
-    assert proposed["cut-zone"]["topology"]["type"] == "isolate"
 
 
 @pytest.mark.parametrize(
@@ -68,12 +71,20 @@ def test_a_liveness_probe_needs_the_same_permission_and_a_plan_without_scenarios
 
 
 def test_requests_may_need_a_redis_of_any_name_unless_it_is_optional() -> None:
-    def list_checks(*optional: str) -> list[str]:
-        cut = validated(build_plan(inventory(SHOP), optional=optional))["cut-cache"]
-        return [bound["check"] for bound in cut["expect"]]
+    needed = validated(build_plan(inventory(SHOP)))["cut-cache"]["expect"]
+    assert "errorRate" not in [bound["check"] for bound in needed]
+    assert NO_ERRORS in validated(build_plan(inventory(SHOP), optional=["cache"]))["cut-cache"]["expect"]
 
-    assert list_checks() == ["restarts", "recovered"]
-    assert list_checks("cache")[:2] == ["errorRate", "p99"]
+
+def test_a_shape_that_find_has_too_gets_the_same_faults_and_the_same_time_to_recover() -> None:
+    shop = make_shop()
+    planned = {found.title: found for found in list_experiments(shop, None, allows_data_loss=True)}
+    proposed = validated(build_full_plan(inventory(SHOP)))
+    for name in ("restart-web", "kill-web", "kill-database"):
+        trial = TrialBuilder(shop).build(planned[proposed[name]["title"]], 0)
+        assert proposed[name]["timeline"] == trial.timeline
+        assert {"check": "recovered", "atMost": f"{trial.recovery_s}s"} in proposed[name]["expect"]
+    assert planned.keys().isdisjoint(proposed[name]["title"] for name in ("slow-database", "starve-web"))
 
 
 def test_a_rollout_is_not_blamed_for_keep_alive_races() -> None:
@@ -93,12 +104,12 @@ def test_pods_in_two_zones_get_a_real_zone_cut() -> None:
     pods = [
         {"kind": "Pod", "metadata": {"name": zone, **metadata}, "spec": {"nodeName": zone}} for zone in "ab"
     ]
-    assert faults(inventory([*SHOP, *pods, *nodes]), "cache")["cut-zone"]["topology"]["type"] == "zones"
+    assert faults(inventory([*SHOP, *pods, *nodes]), "cache")["cut-zone-web"]["topology"]["type"] == "zones"
 
 
 def test_stores_without_a_front_are_loaded_directly() -> None:
     stores = [manifest for manifest in SHOP if manifest["metadata"]["name"] == "cache"]
-    assert faults(inventory(stores))["kill-cache"]["target"] == {"role": "leader"}
+    assert faults(inventory(stores))["kill-cache"]["target"] == {"role": "any"}
 
 
 def test_it_says_what_it_leaves_out_and_what_is_still_needed() -> None:

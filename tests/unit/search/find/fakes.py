@@ -16,8 +16,9 @@ from faultlab_search.find.observations import Observation, Traffic, Violation
 from faultlab_search.find.output import Output
 from faultlab_search.find.results import Results
 from faultlab_search.find.search import Search
-from faultlab_search.find.source import Source
-from faultlab_search.find.subject import Subject
+from faultlab_search.find.services import Service
+from faultlab_search.find.stores import Store
+from faultlab_search.find.subject import Source, Subject
 from faultlab_search.find.timelines import get_length_s
 
 from tests.support import ROOT
@@ -49,7 +50,7 @@ def make_source(kind: str, system: Document, **spec) -> Source:
 
 
 def make_store(*, is_created_per_run: bool = True, **spec) -> Subject:
-    return Subject(
+    return Store(
         make_source("RaftCluster", {}, **{"expect": [{"check": LOST}], **spec}), "ns", {}, is_created_per_run
     )
 
@@ -64,7 +65,7 @@ def make_shop(*, is_created_per_run: bool = False, may_replace: bool = True, **s
     selector = {"matchExpressions": [{"key": "app", "operator": "Exists"}]}
     system = {"selector": selector, "speaks": "http", "service": {"name": "shop", "port": 80}}
     source = make_source("ExistingSystem", system, **spec)
-    return Subject(
+    return Service(
         source,
         "shop",
         system,

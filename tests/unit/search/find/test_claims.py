@@ -164,7 +164,7 @@ def test_a_killed_search_is_recorded_as_unfinished(tmp_path, last_run):
     with pytest.raises(SystemExit):
         lab.search(make_store())
     stored = json.loads((tmp_path / "find.json").read_text())
-    assert (stored["state"], bool(stored["stopped"])) == ("unfinished", True)
+    assert stored["state"] == "unfinished"
     assert_mentions(read_red_cases(lab), "unfinished")
 
 

@@ -3,6 +3,7 @@
 import json
 from dataclasses import replace
 
+import msgspec
 import pytest
 from typer.testing import CliRunner
 
@@ -10,6 +11,7 @@ from faultlab_cli.main import app
 from faultlab_cli.world import contexts
 from faultlab_search.find import command
 from faultlab_search.find.command import FindCommand
+from faultlab_search.find.results import FORMAT, Results, read_results
 
 from tests.support import ROOT
 from tests.support.sentences import assert_mentions
@@ -63,27 +65,32 @@ def test_a_second_call_finishes_the_rest_with_its_own_permissions(find, tmp_path
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("change", ["images", "load", "0.4.0", "0.6.0"])
+@pytest.mark.parametrize("change", ["images", "load", "0.6.0"])
 def test_a_search_of_something_else_begins_anew_and_overwrites_nothing(find, tmp_path, change):
     first, _ = find("--budget", "40s")
     file, objects = tmp_path / "nightly/find.json", SHOP
-    if change == "0.4.0":
-        file.write_text(file.read_text().replace('"fingerprints"', '"unknown"'))
     if change == "0.6.0":
-        file.write_text(file.read_text().replace('"pod templates"', '"unknown"'))
+        file.write_text(file.read_text().replace('"pod templates"', '"a"').replace('"format"', '"b"'))
     if change == "images":
         objects = json.loads(json.dumps(SHOP).replace("python:3.11", "python:3.12"))
     before = read_files(file.parent)
     second, result = find("--budget", "40s", *["--set=load.users=3"] * (change == "load"), objects=objects)
     (line, *_) = (line for line in result.output.splitlines() if "not continued" in line)
-    assert_mentions(line, "earlier version" if change[0] == "0" else change, "begins anew")
+    assert_mentions(line, "did not record" if change[0] == "0" else change, "begins anew")
     assert (read_files(file.parent), list_screened(second)) == (before, list_screened(first))
     third, _ = find("--budget", "40s", *["--set=load.users=3"] * (change == "load"), objects=objects)
     assert list_screened(third) - list_screened(second)
 
 
 @pytest.mark.parametrize(
-    ("name", "content"), [("find.json", b"{"), ("find.json", b"\xff"), ("notes.txt", b"")]
+    ("name", "content"),
+    [
+        *(
+            ("find.json", content)
+            for content in (b"{", b"\xff", b"[]", b'{"format": "2"}', b'{"fingerprints": 1}')
+        ),
+        ("notes.txt", b""),
+    ],
 )
 def test_a_folder_without_a_readable_search_is_refused(find, tmp_path, name, content):
     (tmp_path / "nightly").mkdir()
@@ -142,3 +149,30 @@ def test_a_search_with_another_setup_is_not_continued(find, monkeypatch):
     assert "would be continued" in plan("web: migrate")
     assert "the setup changed" in plan("web: seed")
     assert "the setup changed" in plan()
+
+
+@pytest.mark.parametrize("options", [(), ("--out", "other"), ("--dry-run",)])
+def test_a_search_of_a_later_release_is_refused_and_nothing_is_written(find, tmp_path, options):
+    content = msgspec.json.encode(Results("shop", 1, None, format=FORMAT + 1))
+    (tmp_path / "nightly").mkdir()
+    (tmp_path / "nightly/find.json").write_bytes(content)
+    lab, result = find(*options)
+    assert_mentions(str(result.exception), "later release", f"format {FORMAT + 1}", "upgrade")
+    assert (lab.labels, read_files(tmp_path / "nightly")) == ([], {"find.json": content})
+    assert not (tmp_path / "other").exists()
+
+
+@pytest.mark.parametrize(
+    ("fields", "state", "is_continued"),
+    [
+        ({"stopped": ""}, "finished", False),
+        ({"stopped": "it was interrupted"}, "stopped", False),
+        ({"state": "unfinished", "stopped": "it still runs", "fingerprints": None}, "unfinished", False),
+        ({"state": "finished", "fingerprints": {"images": "1"}}, "finished", False),
+        ({"state": "finished", "fingerprints": {"pod templates": "1"}}, "finished", True),
+    ],
+)
+def test_a_search_without_a_format_is_read_in_todays_form(tmp_path, fields, state, is_continued):
+    (tmp_path / "find.json").write_text(json.dumps({"name": "shop", "seed": 1, "budgetS": 60, **fields}))
+    results = read_results(tmp_path)
+    assert (results.format, results.state, bool(results.fingerprints)) == (FORMAT, state, is_continued)

@@ -10,7 +10,7 @@ from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
 from faultlab_cli.world import contexts
 from faultlab_search.find.observations import Traffic
 from faultlab_search.find.planner import list_experiments
-from faultlab_search.find.subject import Subject
+from faultlab_search.find.services import Service
 
 from tests.support.sentences import assert_mentions
 from tests.unit.search.discovery.objects import app, container, inventory, pod, redis, service, workload
@@ -42,7 +42,7 @@ def build_subject(objects, timeline=(), front=WEB, **fields):
     namespace = replace(inventory(*deploy(front, name="front"), *objects), checks_authors=True)
     system = {"speaks": "http", "service": {"name": "front", "port": 8080}}
     source = make_source("ExistingSystem", system, timeline=list(timeline))
-    return Subject(source, "ns", system, False, namespace, namespace.workloads, **fields)
+    return Service(source, "ns", system, False, namespace, namespace.workloads, **fields)
 
 
 CONTROL = replace(PASS, traffic=[Traffic("front", "it", 8080, 1)])

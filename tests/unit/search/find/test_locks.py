@@ -10,7 +10,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.validation.destination import Destination
 from faultlab_operator.resources.duration import Duration
 from faultlab_search.find.location import locate_subject
-from faultlab_search.find.locks import list_lock_experiments
+from faultlab_search.find.locks import Locks
 from faultlab_search.find.source import read_source
 from faultlab_search.find.subject import Subject
 
@@ -35,7 +35,7 @@ def write_lesson(folder: Path, **fields) -> Path:
 @pytest.mark.parametrize("fields", [{}, {"load": LOAD}])
 def test_a_comparison_is_searched_with_its_own_clients(tmp_path, fields):
     subject = read_subject(write_lesson(tmp_path, **fields))
-    assert subject.is_lock_comparison
+    assert isinstance(subject, Locks)
     assert subject.load == LOAD
     assert "load" not in subject.source.written["spec"]
 
@@ -55,7 +55,7 @@ def test_a_bare_comparison_is_copied_under_another_name_and_records_its_history(
 def test_only_the_paused_holder_has_to_show_a_refused_write():
     subject = read_subject(LESSON)
     assert subject.source.spec["expect"] == [{"check": "mutualExclusion"}]
-    for experiment in list_lock_experiments(subject):
+    for experiment in subject.list_experiments(None, subject.build_data_rule()):
         refused = {"check": "staleWritesRefused", "of": experiment.target}
         assert (refused in experiment.bounds) == (experiment.shape.name == "pausedHolder")
 
@@ -64,7 +64,7 @@ def test_only_the_paused_holder_has_to_show_a_refused_write():
 @pytest.mark.parametrize("lease_s", [2, 300])
 def test_experiments_are_valid_and_only_the_paused_holder_outlasts_its_lease(lease_s):
     subject = read_subject(LESSON, f"lease={lease_s}s")
-    experiments = list_lock_experiments(subject)
+    experiments = list(subject.list_experiments(None, subject.build_data_rule()))
     assert len(experiments) == 4 * 3
     for experiment in experiments:
         spec = {**subject.source.spec, "timeline": experiment.timeline, "timeout": "20m"}
@@ -78,7 +78,7 @@ def test_experiments_are_valid_and_only_the_paused_holder_outlasts_its_lease(lea
 @pytest.mark.parametrize("servers", [3, 5, 9])
 def test_the_server_that_forgets_completes_a_second_majority(servers):
     subject = read_subject(LESSON, f"backends=[{{type: redlock, servers: {servers}}}]")
-    _, clock_jump, restart = list_lock_experiments(subject)
+    _, clock_jump, restart = list(subject.list_experiments(None, subject.build_data_rule()))
     for experiment in (clock_jump, restart):
         cut, _, fault = (entry["fault"]["spec"] for entry in experiment.timeline)
         unreachable = cut["topology"]["towards"]["members"]

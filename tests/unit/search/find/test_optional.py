@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
-from faultlab_operator.faults.shapes import NO_ERRORS
+from faultlab_search.find.experiments import NO_ERRORS
 from faultlab_search.find.fingerprints import compute_fingerprints
 from faultlab_search.find.planner import list_experiments
 from faultlab_search.find.trials import TrialBuilder

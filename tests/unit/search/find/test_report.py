@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import pytest
 
 from faultlab_search.find.report import render_report
-from faultlab_search.find.results import PAIR, ExperimentResult, Finding, Link, Results
+from faultlab_search.find.results import PAIR_SHAPE, ExperimentResult, Finding, Link, Results
 
 
 def make_results(text: str = "cache") -> Results:
@@ -17,7 +17,7 @@ def make_results(text: str = "cache") -> Results:
         ExperimentResult("reset", link.name, text, "failed", finding=1, run="02-reset"),
         ExperimentResult("kill", "web", text, "survived", run="03-kill"),
         ExperimentResult("pause", "web", text, reason=text),
-        ExperimentResult(PAIR.name, "web + web", text, "survived", run="04-pair"),
+        ExperimentResult(PAIR_SHAPE, "web + web", text, "survived", run="04-pair"),
     ]
     return Results(text, 1, 600, findings=[finding], experiments=tested, links=[link], advice=[text])
 

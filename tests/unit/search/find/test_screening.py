@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from faultlab_operator.faults.shapes import SERVICE_SHAPES
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_search.find.observations import Errors, Growth, Traffic
 from faultlab_search.find.planner import list_experiments
+from faultlab_search.find.service_shapes import SERVICE_SHAPES
 from faultlab_search.find.timelines import get_length_s
 
 from tests.support.sentences import assert_mentions, find_mention

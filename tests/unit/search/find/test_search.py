@@ -12,7 +12,8 @@ from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_search.find import examiner
 from faultlab_search.find.observations import Growth, Traffic
-from faultlab_search.find.planner import STORE_SHAPES, list_experiments
+from faultlab_search.find.planner import list_experiments
+from faultlab_search.find.stores import STORE_SHAPES
 from faultlab_search.find.summary import describe_confirmation
 from faultlab_search.find.trials import RECOVERY_S
 

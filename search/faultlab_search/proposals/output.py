@@ -1,18 +1,17 @@
 """The text that `faultlab try` prints, and the file that it writes."""
 
 import shlex
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import yaml
 
-from faultlab.text import format_count
+from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
-from faultlab_search.discovery.documents import Document
 from faultlab_search.discovery.inventory import Inventory
-from faultlab_search.discovery.proposals import Plan
 from faultlab_search.discovery.service_ports import ServicePort
+from faultlab_search.proposals.plan import Plan
 
 
 class _Dumper(yaml.SafeDumper):
@@ -82,7 +81,8 @@ def describe_plan(inventory: Inventory, plan: Plan, file: Path, cluster_options:
                 f"  The lab cannot tell which container of {member.name} serves ({choices}): "
                 "write `container: NAME` in the faults that kill or starve it."
             )
-    if port := plan.service_port:
+    port = plan.systems[0].port
+    if port:
         yield f"The load goes to {_describe_port(port)} (--service chooses another)."
     yield "\nWhat to test:"
     width = max(len(scenario["metadata"]["name"]) for scenario in plan.scenarios)
@@ -96,8 +96,8 @@ def describe_plan(inventory: Inventory, plan: Plan, file: Path, cluster_options:
     yield f"\nWrote {file}. Nothing in the cluster was changed.\n\nNext:"
     steps = list(plan.prerequisites)
     options = cluster_options
-    if plan.service_port is not None:
-        default = "gets /" if plan.service_port.takes_http else "connects"
+    if port:
+        default = "gets /" if port.takes_http else "connects"
         steps.append(
             f"Bring a Locust file with your users' requests. Without one, the load only {default}, and a "
             "fault in what that does not use shows nothing."
@@ -121,17 +121,6 @@ def _describe_port(port: ServicePort) -> str:
 
 
 def _describe_expectation(expect: Document) -> str:
-    """Returns an expectation as a short phrase, such as "no failed request"."""
-    if (expect["check"], expect.get("atMost")) == ("errorRate", "0"):
-        return "no failed request"
-    if (expect["check"], expect.get("atMost")) == ("restarts", "0"):
-        return "no restart"
-    formatters: dict[str, Callable[[Any], str]] = {
-        "readyEndpoints": lambda bound: f"at least {format_count(int(bound), 'ready endpoint')}",
-        "restarts": lambda bound: f"at most {format_count(int(bound), 'restart')}",
-        "errorRate": lambda bound: f"at most {float(bound):.0%} errors".replace("%", " %"),
-        "p99": "99 % of requests within {}".format,
-        "recovered": "back to normal within {}".format,
-        "acknowledgedWritesKept": lambda _: "no acknowledged write lost",
-    }
-    return formatters[expect["check"]](expect.get("atMost") or expect.get("atLeast"))
+    """Returns an expectation as a short phrase, such as "restarts at most 0"."""
+    bound = f" at most {expect['atMost']}" if "atMost" in expect else ""
+    return f"{expect['check']}{bound}"
