@@ -249,3 +249,25 @@ def find_low_load_doubts(
         )
     unreached = [", ".join(sorted(side)) for side in sides if side and side.isdisjoint(reached)]
     return reasons + [doubts.SIDE_WITHOUT_LOAD.make_reason(fault=name, side=side) for side in unreached]
+
+
+def iter_uncovered(spans: Iterable[tuple[int, int]], window: Window) -> Iterator[Window]:
+    """Yields the intervals from the window's start on that no span covers. Spans are ordered by start."""
+    covered_until_ns = window.start_ns
+    for start_ns, end_ns in spans:
+        if start_ns > covered_until_ns:
+            yield Window(covered_until_ns, start_ns)
+        covered_until_ns = max(covered_until_ns, end_ns)
+    if window.end_ns > covered_until_ns:
+        yield Window(covered_until_ns, window.end_ns)
+
+
+def merge_overlapping(windows: Iterable[Window]) -> list[Window]:
+    """Merges the windows that overlap or touch, and drops empty ones. They must be ordered by start."""
+    merged: list[Window] = []
+    for window in windows:
+        if merged and window.start_ns <= merged[-1].end_ns:
+            merged[-1] = Window(merged[-1].start_ns, max(window.end_ns, merged[-1].end_ns))
+        elif window.length_ns > 0:
+            merged.append(window)
+    return merged

@@ -6,8 +6,7 @@ while none of its clients has a request open. How long a pause must be to count 
 side's clients invoked operations while the run was undisturbed.
 """
 
-import heapq
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
@@ -17,7 +16,12 @@ from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.activity import TICK_NS, count_activity
-from faultlab_operator.judge.availability import Window, select_invoked_within
+from faultlab_operator.judge.availability import (
+    Window,
+    iter_uncovered,
+    merge_overlapping,
+    select_invoked_within,
+)
 from faultlab_operator.judge.doubts import Reason
 
 MIN_IDLE_NS = NS_PER_S
@@ -90,34 +94,33 @@ def _measure_idle_time(
     `steady`.
     """
     steady_count = sum(op.member in side for op in select_invoked_within(operations, steady))
-    if not steady_count or period.end_ns <= period.start_ns:
+    if not steady_count or period.length_ns <= 0:
         return None
     min_pause_ns = max(MIN_IDLE_NS, int(MIN_MISSED_OPERATIONS * steady.seconds / steady_count * NS_PER_S))
     # Earlier operations ended too long before the period to affect a pause that reaches into it.
     from_ns = max(
         period.start_ns - max_wait_ns - min_pause_ns, next(op.start for op in operations if op.member in side)
     )
-    too_long_ns = max(MIN_IDLE_NS, MAX_IDLE_FRACTION * (period.end_ns - period.start_ns))
+    too_long_ns = max(MIN_IDLE_NS, MAX_IDLE_FRACTION * period.length_ns)
     if (
         not load_stalls
         and _estimate_max_idle_ns(operations, side, Window(from_ns, period.end_ns), min_pause_ns)
         < too_long_ns
     ):
         return None
-    side_operations = (
-        op for op in select_started_between(operations, from_ns, period.end_ns) if op.member in side
-    )
-    pauses = _find_pauses(side_operations, from_ns, period.end_ns, max_wait_ns)
-    stalls = sorted((stall.start_ns, stall.end_ns) for stall in load_stalls)
-    idle_windows = [
-        Window(max(start_ns, period.start_ns), min(end_ns, period.end_ns))
-        for start_ns, end_ns in _merge_overlapping(heapq.merge(pauses, stalls))
-        if end_ns - start_ns >= min_pause_ns and end_ns > period.start_ns and start_ns < period.end_ns
+    begun = select_started_between(operations, from_ns, period.end_ns)
+    spans = (_clip_to_wait(op, max_wait_ns) for op in begun if op.member in side)
+    pauses = [*iter_uncovered(spans, Window(from_ns, period.end_ns)), *load_stalls]
+    idle = [
+        pause
+        for pause in merge_overlapping(sorted(pauses, key=lambda pause: pause.start_ns))
+        if pause.length_ns >= min_pause_ns and pause.overlap_ns(period)
     ]
-    total_ns = sum(pause.end_ns - pause.start_ns for pause in idle_windows)
+    total_ns = sum(pause.overlap_ns(period) for pause in idle)
     if total_ns < too_long_ns:
         return None
-    return Window(idle_windows[0].start_ns, idle_windows[0].start_ns + total_ns)
+    start_ns = max(idle[0].start_ns, period.start_ns)
+    return Window(start_ns, start_ns + total_ns)
 
 
 def _estimate_max_idle_ns(
@@ -136,36 +139,8 @@ def _estimate_max_idle_ns(
     return sum(gap_ns for gap_ns in gaps_ns if gap_ns >= min_pause_ns)
 
 
-def _find_pauses(
-    operations: Iterable[Operation], from_ns: int, until_ns: int, max_wait_ns: int
-) -> Iterator[tuple[int, int]]:
-    """Yields the (start, end) of each interval in which none of the operations was open.
-
-    An operation counts as open for at most `max_wait_ns`.
-    """
-    busy_until_ns = from_ns
-    for op in operations:
-        if op.start > busy_until_ns:
-            yield busy_until_ns, op.start
-        ended_ns = op.completed
-        if ended_ns is None or ended_ns > op.start + max_wait_ns:
-            ended_ns = op.start + max_wait_ns
-        if ended_ns > busy_until_ns:
-            busy_until_ns = ended_ns
-    if busy_until_ns < until_ns:
-        yield busy_until_ns, until_ns
-
-
-def _merge_overlapping(intervals: Iterable[tuple[int, int]]) -> Iterator[tuple[int, int]]:
-    """Merges overlapping (start, end) intervals, which must be ordered by start."""
-    current = None
-    for interval in intervals:
-        if current is None:
-            current = interval
-        elif interval[0] <= current[1]:
-            current = (current[0], max(current[1], interval[1]))
-        else:
-            yield current
-            current = interval
-    if current is not None:
-        yield current
+def _clip_to_wait(operation: Operation, max_wait_ns: int) -> tuple[int, int]:
+    """Returns the (start, end) of the time in which an operation keeps its client active."""
+    limit_ns = operation.start + max_wait_ns
+    completed = operation.completed
+    return operation.start, limit_ns if completed is None else min(completed, limit_ns)

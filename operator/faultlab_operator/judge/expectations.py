@@ -10,6 +10,7 @@ import msgspec
 
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
+from faultlab.history.events import HistoryError
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.check_registry import (
     ANOMALIES,
@@ -19,6 +20,8 @@ from faultlab_operator.judge.check_registry import (
 )
 from faultlab_operator.judge.checks.context import CheckContext
 from faultlab_operator.judge.checks.general import CHECKS
+from faultlab_operator.judge.checks.outcomes import make_unknown
+from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.invariants import INVARIANTS, collect_system_checks
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.prevention import mark_prevented, was_never_tested
@@ -88,15 +91,20 @@ def _run_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord | None
 
 
 def _run_rule(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Returns the result of one of `CHECKS`.
-
-    If a write that the user's client called failed was read, no order explains that read. But the client may
-    have been wrong about the failure, so a search that found no order is `unknown`.
-    """
-    rule = CHECKS[str(entry.check)].by
-    record = rule.run(entry, findings)
-    contents = findings.measured.run.contents
-    if record.result == "fail" and rule.searches_order and contents and contents.failed_write_read:
+    """Returns the result of one of `CHECKS`, which is `unknown` if the run lacks what the check needs."""
+    name = str(entry.check)
+    rule = CHECKS[name].by
+    run = findings.measured.run
+    try:
+        record = rule.run(entry, findings)
+    except Unmeasurable as error:
+        return make_unknown(name, f"cannot be measured: {error}")
+    except HistoryError as error:
+        return make_unknown(name, f"the history is not well formed: {error}")
+    if record.result == "pass" and rule.needs_whole_run and run.record.abort_reason:
+        return make_unknown(name, f"the run was aborted; until then {record.message}")
+    if record.result == "fail" and rule.searches_order and run.contents and run.contents.failed_write_read:
+        # No order explains such a read, but the client may have been wrong about the failure.
         message = f"a write that the client called failed was read, which may be why {record.message}"
         return msgspec.structs.replace(record, result="unknown", message=message, damage=None)
     return record
@@ -268,7 +276,7 @@ def _check_measure_limit(entry: ExpectEntry, measurements: Sequence[Measurement]
     greatest = worst.number or 0.0
     missing = [measurement.explanation for measurement in measurements if measurement.number is None]
     if missing and greatest <= at_most:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {missing[0]}")
+        return make_unknown(name, f"cannot be measured: {missing[0]}")
     # Rounding must not make an excess look like the limit itself.
     digits = 2
     while round(greatest, digits) <= at_most < greatest:

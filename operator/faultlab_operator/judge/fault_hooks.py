@@ -3,14 +3,13 @@
 from collections.abc import Iterator
 
 from faultlab.contract.run import CheckRecord, FaultRecord
-from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.verdict_hooks import Comparison, JudgedRun, NamedPeriod
+from faultlab_operator.faults import FAULT_CHECKS, FAULTS
+from faultlab_operator.faults.verdict_hooks import JudgedRun, NamedPeriod
+from faultlab_operator.judge.checks.context import CheckContext
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.periods import Timeline, describe_period
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.systems.checks import Check
 
 
 def find_untested_doubt(fault: FaultRecord) -> Reason | None:
@@ -28,22 +27,10 @@ def find_kind_doubts(run: RecordedRun, timeline: Timeline) -> Iterator[Reason]:
         yield from kind.verdict_hooks.find_doubts(judged)
 
 
-def run_fault_check(
-    check: Check[Comparison], entry: ExpectEntry, run: RecordedRun, timeline: Timeline
-) -> CheckRecord:
-    """Decides an entry of `spec.expect` that names the check of a kind of fault.
-
-    The result is `unknown` if the check is unmeasurable, or if it would pass in an aborted run.
-    """
-    try:
-        outcome = check.by.run(entry, _build_judged_run(run, timeline))
-    except Unmeasurable as error:
-        return CheckRecord(check.name, "unknown", 0, 0.0, f"cannot be measured: {error}")
-    if outcome.result == "pass" and run.record.abort_reason:
-        return CheckRecord(
-            check.name, "unknown", 0, 0.0, f"the run was aborted; until then {outcome.message}"
-        )
-    return outcome
+def run_fault_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Decides an entry of `spec.expect` that names the check of a kind of fault. Raises Unmeasurable."""
+    judged = _build_judged_run(findings.measured.run, findings.steady_state.timeline)
+    return FAULT_CHECKS[str(entry.check)].by.run(entry, judged)
 
 
 def _build_judged_run(run: RecordedRun, timeline: Timeline) -> JudgedRun:

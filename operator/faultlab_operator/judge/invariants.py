@@ -20,10 +20,9 @@ from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.judge.windows import FaultWindow
-from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import ByT, Check, Invariant, Measure, Measurement, to_check_outcome
-from faultlab_operator.systems.contract import Judge, ReportSection, System, SystemRun
+from faultlab_operator.systems.contract import Judge, System, SystemRun
 
 MAX_OFFENDING_EVENTS = 20
 """The limit on the events kept as evidence. People read them, and the first violations are enough."""
@@ -70,9 +69,7 @@ class InvariantResult:
 
         Returns None if no scope remains.
         """
-        remaining = {
-            scope: record for scope, record in self.by_scope.items() if scope.part not in (excluded or ())
-        }
+        remaining = {scope: record for scope, record in self.by_scope.items() if scope.part not in excluded}
         return _merge_scopes(remaining) if remaining else None
 
     def merge_unlisted(self, excluded: Collection[str | None]) -> CheckRecord | None:
@@ -84,23 +81,26 @@ class InvariantResult:
         return None if merged is None or (INVARIANTS[self.name].by.idle and not merged.operations) else merged
 
 
+class JudgedSystem(NamedTuple):
+    """One of a run's systems, with what the run recorded about it."""
+
+    name: str
+    kind: System[Any]
+    run: SystemRun
+
+
 def check_invariants(
-    record: RunRecord, events: Iterable[RunEvent], history: Iterable[Event], judge: Judge
+    systems: Iterable[JudgedSystem], history: Iterable[Event], judge: Judge
 ) -> dict[str, InvariantResult]:
     """Checks every invariant for each system and component, and returns the results by the invariant's name.
 
     A result is `unknown` if the members reported no relevant events.
     """
-    by_member = _group_by_member(events)
     results: dict[str, dict[Scope, CheckRecord]] = {}
-    for name, kind in record.kinds.items():
-        system = SYSTEMS.get(kind)
-        if system is None:
-            continue
-        system_events = _select_system_events(record, name, by_member)
+    for name, system, system_run in systems:
         invariants = system.checks.decided_by(Invariant)
-        for part in _list_components(record, name, system) or (None,):
-            part_events = [event for event in system_events if system.checks.part(event) == part]
+        for part in system_run.parts or (None,):
+            part_events = [event for event in system_run.events if system.checks.part(event) == part]
             needs_history = any(check.by.again is not None for check in invariants.values())
             part_history = (
                 [event for event in history if not part or event.key == part] if needs_history else []
@@ -115,73 +115,39 @@ def check_invariants(
     return {name: InvariantResult(name, by_scope) for name, by_scope in results.items()}
 
 
-def collect_report_sections(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, ReportSection]:
-    """Returns the tables, sentences and figures that each system adds to the report, by system name."""
-    return {
-        name: system.display.account(system_run) for name, system, system_run in iter_system_runs(run, faults)
-    }
-
-
-def collect_measurements(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, list[Measurement]]:
+def collect_measurements(systems: Iterable[JudgedSystem]) -> dict[str, list[Measurement]]:
     """Collects the systems' own measurements, by name."""
     measurements: dict[str, list[Measurement]] = {}
-    for _, system, system_run in iter_system_runs(run, faults):
+    for _, system, system_run in systems:
         for name, check in system.checks.decided_by(Measure).items():
             measurements.setdefault(name, []).append(Measurement(*check.by.take(system_run)))
     return measurements
 
 
-def iter_system_runs(
-    run: RecordedRun, faults: Sequence[FaultWindow]
-) -> Iterator[tuple[str, System[Any], SystemRun]]:
+def iter_system_runs(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterator[JudgedSystem]:
     """Yields the name, the definition and the view of the run of each system whose kind is known."""
     record = run.record
-    by_member = _group_by_member(run.events)
     records = {fault.name: fault for fault in record.faults}
     targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
     for name, kind in record.kinds.items():
         system = SYSTEMS.get(kind)
         if system is None:
             continue
+        spec = record.get_system_spec(name)
+        members = {*record.members.get(name, ()), *record.passing.get(name, ())}
+        events = [event for event in run.events if event.source == "member" and event.subject in members]
         system_run = SystemRun(
-            record.get_system_spec(name),
-            _list_components(record, name, system),
+            spec,
+            system.topology.parts({"metadata": {"name": name.rpartition("/")[2]}, "spec": spec}),
             record.spec.get("expect") or (),
             [(fault.window.start_ns, fault.window.end_ns) for fault in faults],
-            _select_system_events(record, name, by_member),
+            sorted(events, key=lambda event: event.id),
             run.operations,
             [targets[fault.name] for fault in faults],
             lambda operations: find_stale_reads(operations)[1],
             fault_records=[records[fault.name] for fault in faults],
         )
-        yield name, system, system_run
-
-
-def _group_by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
-    """Returns the events that members reported, by member. Events from other sources are left out."""
-    by_member: dict[str, list[RunEvent]] = {}
-    for event in events:
-        if event.source == "member" and event.subject is not None:
-            by_member.setdefault(event.subject, []).append(event)
-    return by_member
-
-
-def _select_system_events(
-    record: RunRecord, name: str, by_member: Mapping[str, list[RunEvent]]
-) -> list[RunEvent]:
-    """Returns the events of the named system's members, including temporary members, ordered by id."""
-    members = (*record.members.get(name, ()), *record.passing.get(name, ()))
-    events: list[RunEvent] = []
-    for member in members:
-        events += by_member.get(member, ())
-    return sorted(events, key=lambda event: event.id)
-
-
-def _list_components(record: RunRecord, name: str, system: System[Any]) -> tuple[str, ...]:
-    """Returns the names of the system's components, as its topology derives them from the recorded spec."""
-    return system.topology.parts(
-        {"metadata": {"name": name.rpartition("/")[2]}, "spec": record.get_system_spec(name)}
-    )
+        yield JudgedSystem(name, system, system_run)
 
 
 def _check_events(check: Check[Invariant], events: Sequence[RunEvent]) -> CheckRecord:

@@ -6,13 +6,17 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
+import msgspec
+
 from faultlab.checker import CheckResult, check
+from faultlab.checker.consistency.steps import describe_operation
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation
 from faultlab.history.parallel import count_usable_cores
 from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.systems.damage import counted_damage
 
 MODEL = "mixed"
@@ -97,7 +101,7 @@ class HistoryChecks:
         deadline.
         """
         if not self.events:
-            return CheckRecord(name, "unknown", 0, 0.0, f"{note}there is no history")
+            return make_unknown(name, f"{note}there is no history")
         started = time.perf_counter()
         try:
             outcome = self.checker(self.events, model, max(0.1, self.deadline - time.monotonic()))
@@ -155,4 +159,16 @@ def serialize_operation(operation: Operation) -> dict[str, Any]:
         "member": operation.last_member,
         "term": operation.term,
         "error": operation.error,
+    }
+
+
+def build_cycle_evidence(
+    anomaly: str | None, operations: Iterable[Operation], cycle: Iterable[Any], premises: Iterable[Any] = ()
+) -> dict[str, Any]:
+    """Returns the evidence of an anomaly as JSON: its operations, and the dependencies between them."""
+    return {
+        "anomaly": anomaly,
+        "operations": [{**serialize_operation(op), "label": describe_operation(op)} for op in operations],
+        "cycle": msgspec.to_builtins(list(cycle)),
+        "premises": msgspec.to_builtins(list(premises)),
     }

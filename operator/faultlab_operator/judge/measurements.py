@@ -11,7 +11,7 @@ from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.durability import DurabilityChecks
 from faultlab_operator.judge.gaps import find_first_gap_ns
-from faultlab_operator.judge.invariants import collect_measurements, collect_report_sections
+from faultlab_operator.judge.invariants import JudgedSystem, collect_measurements, iter_system_runs
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.windows import (
@@ -80,6 +80,7 @@ class Measurements:
     elections: Elections
     own_failover: tuple[float | None, str] | None
     """See `ReportSection.failover`: a system with several leaders measures their failovers itself."""
+    systems: Sequence[JudgedSystem]
     report_sections: Mapping[str, ReportSection]
     """Each system's section of the report, by the system's name."""
     system_measurements: Mapping[str, Sequence[Measurement]]
@@ -103,7 +104,8 @@ def measure(run: RecordedRun) -> Measurements:
         *run.dropped_writes,
         *find_deferred_writes(record, run.operations),
     ]
-    by_system = collect_report_sections(run, faults)
+    systems = list(iter_system_runs(run, faults))
+    by_system = {system.name: system.kind.display.account(system.run) for system in systems}
     under_load = by_system.get(record.system_under_load, ReportSection())
     return Measurements(
         run=run,
@@ -116,8 +118,9 @@ def measure(run: RecordedRun) -> Measurements:
         durability=DurabilityChecks(run, [fault.window for fault in faults]),
         elections=_collect_elections(run, under_load),
         own_failover=under_load.failover,
+        systems=systems,
         report_sections=by_system,
-        system_measurements=collect_measurements(run, faults),
+        system_measurements=collect_measurements(systems),
     )
 
 

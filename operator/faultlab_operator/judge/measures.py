@@ -5,61 +5,46 @@ A scenario bounds one with `{check: NAME, atMost: 1500ms}`.
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final, NamedTuple
 
-from faultlab.contract.run import RunEvent
-from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import format_milliseconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import availability
 from faultlab_operator.judge.availability import MeasuredDuration, Window
+from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.reachability import compute_reachability
-from faultlab_operator.judge.windows import FaultWindow, find_fault_windows
-from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.systems.checks import Check
-
-
-@dataclass(frozen=True)
-class MeasureInputs:
-    """The inputs of a measure."""
-
-    record: RunRecord
-    operations: Sequence[Operation]
-    """The operations, without acknowledged writes that were lost: those helped nobody."""
-    has_leaders: bool
-    """Whether anybody was elected."""
-    own_failover: tuple[float | None, str] | None = None
-    """See `ReportSection.failover`: the terms of different leaders cannot be compared."""
-    elections: Sequence[RunEvent] = ()
 
 
 class DurationMeasure(NamedTuple):
     """Decides a check by a duration that is measured for each fault. The longest counts."""
 
-    take: Callable[[MeasureInputs, FaultWindow], MeasuredDuration]
+    take: Callable[[Measurements, FaultWindow], MeasuredDuration]
     clause_prefix: str
     """The text that precedes the duration in a sentence, such as "the longest outage lasted"."""
 
 
-def measure_durations(
-    run: MeasureInputs, windows: Sequence[FaultWindow], steady: Window
-) -> dict[str, MeasuredDuration]:
+def measure_durations(measured: Measurements) -> dict[str, MeasuredDuration]:
     """Returns the longest value of each measure over the faults, by the measure's name.
 
-    `steady` is the time before the first fault. If its writes were too sparse, the results have only bounds.
+    If the writes before the first fault were too sparse, the results have only bounds.
     """
-    if not windows:
+    if not measured.faults:
         return mark_all_unmeasurable("no fault was injected and healed while the load ran")
-    sparse = availability.explain_sparse_writes(run.operations, steady)
+    sparse = availability.explain_sparse_writes(measured.useful_operations, measured.baseline)
     durations: dict[str, MeasuredDuration] = {}
     for name, check in MEASURES.items():
-        by_fault = [replace(check.by.take(run, fault), fault_ns=fault.window.start_ns) for fault in windows]
+        by_fault = [
+            replace(check.by.take(measured, fault), fault_ns=fault.window.start_ns)
+            for fault in measured.faults
+        ]
         durations[name] = _select_longest(by_fault)
     if sparse is None:
         return durations
-    resolution_ms = availability.estimate_resolution_ms(run.operations, steady)
+    resolution_ms = availability.estimate_resolution_ms(measured.useful_operations, measured.baseline)
     return {name: _to_bounds(measure, sparse, resolution_ms) for name, measure in durations.items()}
 
 
@@ -81,20 +66,20 @@ def mark_all_unmeasurable(reason: str) -> dict[str, MeasuredDuration]:
     return dict.fromkeys(MEASURES, MeasuredDuration(None, reason))
 
 
-def _measure_failover(run: MeasureInputs, fault: FaultWindow) -> MeasuredDuration:
+def _measure_failover(measured: Measurements, fault: FaultWindow) -> MeasuredDuration:
     """Measures the failover during one fault, unless the system has measured its own.
 
     The duration has a reason instead of a value if the run had no leader, or if no member was electable: such
     an outage is not a failover.
     """
-    if run.own_failover is not None:
-        return MeasuredDuration(*run.own_failover)
-    fault_record = next(record for record in run.record.faults if record.name == fault.name)
-    if not run.has_leaders:
+    if measured.own_failover is not None:
+        return MeasuredDuration(*measured.own_failover)
+    fault_record = next(record for record in measured.record.faults if record.name == fault.name)
+    if not measured.elections.events:
         return MeasuredDuration(None, "nobody was elected leader in this run")
-    if run.record.workload:
-        return _measure_failover_without_terms(run, fault.window)
-    reachability = compute_reachability(fault_record, run.record)
+    if measured.record.workload:
+        return _measure_failover_without_terms(measured, fault.window)
+    reachability = compute_reachability(fault_record, measured.record)
     members = reachability.members
     if (
         members
@@ -107,39 +92,41 @@ def _measure_failover(run: MeasureInputs, fault: FaultWindow) -> MeasuredDuratio
         needed = f"{reachability.quorum} of {len(reachability.voters)} members"
         reason = f"nobody could take over for {format_milliseconds(lasted_ms)}: {who} {needed}"
         return MeasuredDuration(None, reason, longer_than_ms=lasted_ms)
-    return availability.measure_failover(run.operations, fault.window.start_ns)
+    return availability.measure_failover(measured.useful_operations, fault.window.start_ns)
 
 
-def _measure_failover_without_terms(run: MeasureInputs, fault: Window) -> MeasuredDuration:
+def _measure_failover_without_terms(measured: Measurements, fault: Window) -> MeasuredDuration:
     """Measures a failover for the user's own client, whose writes do not say which leader took them.
 
     The result is the longest gap between lasting writes, from the fault's start until the client named
     another leader.
     """
-    elected = sorted((event.time_ns, event.subject) for event in run.elections if event.time_ns is not None)
+    elected = sorted(
+        (event.time_ns, event.subject) for event in measured.elections.events if event.time_ns is not None
+    )
     old = next((name for at_ns, name in reversed(elected) if at_ns < fault.start_ns), None)
     if old is None:
         return MeasuredDuration(None, "no leader is known from before the fault")
-    faults_ns = [other.window.start_ns for other in find_fault_windows(run.record)]
+    faults_ns = [other.window.start_ns for other in measured.faults]
     until_ns = min((at_ns for at_ns in faults_ns if at_ns >= fault.end_ns), default=math.inf)
     later = ((at_ns, name) for at_ns, name in elected if fault.start_ns <= at_ns < until_ns and name != old)
     at_ns, new = next(later, (0, None))
-    gap = availability.find_longest_write_gap(run.operations, Window(fault.start_ns, at_ns + 1))
+    gap = availability.find_longest_write_gap(measured.useful_operations, Window(fault.start_ns, at_ns + 1))
     if new is None or gap is None:
         return MeasuredDuration(None, f"nobody took over from {old}")
     if gap.end_ns <= fault.start_ns:
         return MeasuredDuration(None, "there was no lasting write after the fault began")
     length_ms = gap.length_ns / NS_PER_MS
-    if gap.end_ns > max(compute_totals(run.operations).acknowledged[-1:], default=0):
+    if gap.end_ns > max(compute_totals(measured.useful_operations).acknowledged[-1:], default=0):
         return MeasuredDuration(None, f"no write succeeded after {new} took over", longer_than_ms=length_ms)
     return availability.measure_outage(
         gap, f"the longest time without a lasting write until {new} took over from {old}"
     )
 
 
-def _measure_unavailability(run: MeasureInputs, fault: FaultWindow) -> MeasuredDuration:
+def _measure_unavailability(measured: Measurements, fault: FaultWindow) -> MeasuredDuration:
     """Measures the longest time without a successful write that overlaps the fault."""
-    return availability.measure_unavailability(run.operations, fault.window)
+    return availability.measure_unavailability(measured.useful_operations, fault.window)
 
 
 def _select_longest(measures: Sequence[MeasuredDuration]) -> MeasuredDuration:

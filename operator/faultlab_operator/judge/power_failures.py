@@ -34,7 +34,7 @@ def find_power_failure_doubts(record: RunRecord, checks: Sequence[CheckRecord]) 
     reasons: list[Reason] = []
     for fault in record.faults:
         if missed := [failure for failure in fault.power_failures if failure.unfollowed]:
-            pods = _format_first_few([failure.pod for failure in missed])
+            pods = join_names((failure.pod for failure in missed), limit=MAX_NAMES_IN_REASON)
             reasons.append(
                 doubts.WRITES_NOT_FOLLOWED.make_reason(
                     fault=fault.name, pods=pods, files=_format_files(missed)
@@ -58,12 +58,7 @@ def _format_files(failures: Sequence[PowerFailure]) -> str:
     files: list[str] = []
     for failure in failures:
         files += [f"{file.path} ({_explain_unfollowed(file.reason)})" for file in failure.unfollowed]
-    return _format_first_few(list(dict.fromkeys(files)))
-
-
-def _format_first_few(items: Sequence[str]) -> str:
-    """Joins the first MAX_NAMES_IN_REASON items in a phrase that ends with "others" if there are more."""
-    return join_names([*items[:MAX_NAMES_IN_REASON], "others"] if len(items) > MAX_NAMES_IN_REASON else items)
+    return join_names(dict.fromkeys(files), limit=MAX_NAMES_IN_REASON)
 
 
 def _explain_unfollowed(reason: str) -> str:

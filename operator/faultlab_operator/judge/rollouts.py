@@ -1,12 +1,11 @@
 """Finds the rollouts of a scenario's changes to its own workloads in the run's events. Pure."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from faultlab.contract.run import RunEvent
 from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.runs.record import ROLLOUT_COMPLETED, ROLLOUT_STARTED
-from faultlab_operator.systems.contract import Sentence
 
 
 class Rollout(NamedTuple):
@@ -39,9 +38,3 @@ def find_rollouts(events: Iterable[RunEvent]) -> list[Rollout]:
             ended.setdefault(event.subject, event.time_ns)
     rollouts = [Rollout(*start, ended.get(subject)) for subject, start in started.items()]
     return sorted(rollouts, key=lambda rollout: rollout.start_ns)
-
-
-def describe_rollouts(rollouts: Sequence[Rollout]) -> Iterator[Sentence]:
-    """Yields the story's sentences about each rollout, dated by its start."""
-    for rollout in rollouts:
-        yield Sentence(rollout.start_ns, rollout.describe())

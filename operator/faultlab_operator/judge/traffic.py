@@ -108,7 +108,9 @@ def _make_idle_pods_reason(traffic: FaultTraffic) -> Reason:
     replicas = [pod for pod in traffic.pods if pod.group in groups and pod.share]
     if replicas:
         busiest = sorted(replicas, key=lambda pod: pod.share or 0, reverse=True)
-        busy_pods = _format_first_few([f"{pod.pod} ({format_percent(pod.share or 0)})" for pod in busiest])
+        busy_pods = join_names(
+            (f"{pod.pod} ({format_percent(pod.share or 0)})" for pod in busiest), limit=MAX_NAMED
+        )
         change = "Write `mode: busiest` in the target, or give the load more connections"
     else:
         busy_pods = _format_pods_with_work(traffic)
@@ -129,17 +131,10 @@ def _format_pods_with_work(traffic: FaultTraffic) -> str:
     """Lists the pods that had work in a phrase, the busiest first."""
     work = Counter({pod.pod: pod.work_before + pod.work_during for pod in traffic.pods})
     return (
-        _format_first_few([name for name, count in work.most_common() if count])
+        join_names((name for name, count in work.most_common() if count), limit=MAX_NAMED)
         or "none of the system's pods"
     )
 
 
 def _has_background_traffic(pods: Sequence[PodTraffic]) -> bool:
     return any(pod.chatter for pod in pods)
-
-
-def _format_first_few(texts: list[str]) -> str:
-    """Joins the texts in a phrase of at most MAX_NAMED items, the last of which counts any others."""
-    if len(texts) > MAX_NAMED:
-        texts = [*texts[: MAX_NAMED - 1], f"{len(texts) - MAX_NAMED + 1} more"]
-    return join_names(texts) if texts else ""

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from faultlab.contract.load import LoadChange
+from faultlab.contract.run import FaultRecord
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, Operation
 from faultlab.history.table import StoredHistory
@@ -47,6 +48,17 @@ def find_fault_windows(record: RunRecord) -> list[FaultWindow]:
             start, end = to_history_ns(record, fault.onset), to_history_ns(record, fault.healed_at)
             windows.append(FaultWindow(fault.name, Window(start, end)))
     return sorted(windows, key=lambda fault: fault.window.start_ns)
+
+
+def list_begun_faults(record: RunRecord, end_ns: int) -> list[tuple[FaultRecord, Window]]:
+    """Returns each fault that took effect, ordered by start. One that was never healed lasts to `end_ns`."""
+    faults: list[tuple[FaultRecord, Window]] = []
+    for fault in record.faults:
+        if fault.onset is not None:
+            start_ns = to_history_ns(record, fault.onset)
+            healed_ns = to_history_ns(record, fault.healed_at) if fault.healed_at else end_ns
+            faults.append((fault, Window(start_ns, max(start_ns, healed_ns))))
+    return sorted(faults, key=lambda pair: pair[1].start_ns)
 
 
 def find_unconfirmed_start(record: RunRecord, window: Window) -> Window:

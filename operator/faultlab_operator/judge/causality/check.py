@@ -1,6 +1,6 @@
 """The check `wallClockOrder`: do timestamps agree with happened-before?"""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from itertools import chain
 from typing import Final
 
@@ -16,6 +16,7 @@ from faultlab_operator.judge.causality.section import (
     find_widest_inversion,
     format_clock_time,
 )
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.damage import counted_damage
 
@@ -26,7 +27,7 @@ WALL_CLOCKS_MISLEAD: Final = "timestampsMisordered"
 class EventOrders:
     """Checks each system by itself, since no clocks travel between systems."""
 
-    def __init__(self, systems: Callable[[], Sequence[SystemRun]]) -> None:
+    def __init__(self, systems: Sequence[SystemRun]) -> None:
         self._systems = systems
         self.sections: list[ReportSection] = []
         """The sections for the report. Empty unless the check was run."""
@@ -36,12 +37,12 @@ class EventOrders:
 
         The result is unknown unless some event happened before an event of another member.
         """
-        orders = [(order, run) for run in self._systems() if (order := CausalOrder(run.events)).events]
+        orders = [(order, run) for run in self._systems if (order := CausalOrder(run.events)).events]
         self.sections = [build_section(order, min(run.faults, default=(0, 0))[0]) for order, run in orders]
         events = list(chain.from_iterable(order.events for order, _ in orders))
         if not events:
             reason = "no event carries logical clocks: set logicalClocks: true in the system's spec"
-            return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, reason)
+            return make_unknown(WALL_CLOCK_ORDER, reason)
         inversions = list(chain.from_iterable(order.wall_clock_inversions for order, _ in orders))
         figures = (Figure("eventsMisordered", "Events stamped before a cause", len(inversions), harm=True),)
         if inversion := find_widest_inversion(inversions):
@@ -65,6 +66,6 @@ class EventOrders:
             )
         if not any(order.spans_hosts for order, _ in orders):
             reason = "no event happened before one of another member, so no two clocks were compared"
-            return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, reason)
+            return make_unknown(WALL_CLOCK_ORDER, reason)
         held = "no event is stamped earlier than one that happened before it"
         return CheckRecord(WALL_CLOCK_ORDER, "pass", len(events), 0.0, held, figures=figures)

@@ -5,18 +5,15 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final, Literal, NamedTuple
 
-import msgspec
-
 from faultlab.checker.consistency import CONSISTENCY_MODELS, ConsistencyResult, check_consistency
 from faultlab.checker.consistency.steps import describe_operation
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
-from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
 from faultlab.text import format_count
+from faultlab_operator.judge.checks.outcomes import INCOMPLETE_HISTORY, make_unknown
 from faultlab_operator.judge.checks.sessions import find_non_monotonic_reads, find_reads_missing_own_writes
-from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
-from faultlab_operator.judge.linearizability import serialize_operation
+from faultlab_operator.judge.linearizability import build_cycle_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
@@ -156,29 +153,18 @@ STOP_AT_FIRST_PROOF: Final = frozenset(
 def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None, model: str) -> CheckRecord:
     """Checks the run's history against a consistency model.
 
-    `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing.
+    `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing. Raises
+    HistoryError if the history is malformed.
     """
     if not run.operations or run.record.load_started_at is None:
-        return CheckRecord(model, "unknown", 0, 0.0, "there is no history")
+        return make_unknown(model, "there is no history")
     if gap_ns is not None or not run.record.history_complete:
-        return CheckRecord(model, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
+        return make_unknown(model, INCOMPLETE_HISTORY)
     limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
-    try:
-        run.require_well_formed()
-        outcome = check_consistency(
-            run.operations, model, time_limit_s=limit_s, healed_ns=_find_last_heal_ns(run.record)
-        )
-    except HistoryError as error:
-        return CheckRecord(model, "unknown", 0, 0.0, f"the history is not well formed: {error}")
-    evidence = {
-        "anomaly": outcome.anomaly,
-        "operations": [
-            {**serialize_operation(operation), "label": describe_operation(operation)}
-            for operation in outcome.window
-        ],
-        "cycle": msgspec.to_builtins(list(outcome.cycle)),
-        "premises": msgspec.to_builtins(list(outcome.premises)),
-    }
+    run.require_well_formed()
+    healed_ns = _find_last_heal_ns(run.record)
+    outcome = check_consistency(run.operations, model, time_limit_s=limit_s, healed_ns=healed_ns)
+    evidence = build_cycle_evidence(outcome.anomaly, outcome.window, outcome.cycle, outcome.premises)
     result = _RESULTS.get(outcome.result) or "unknown"
     count = MODEL_CHECKS[model].by.count
     counted_reads = count.find(run.operations) if count and result != "unknown" else []

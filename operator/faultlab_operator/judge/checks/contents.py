@@ -4,11 +4,15 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import CheckRecord
 from faultlab.text import join_names
-from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
-from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
+from faultlab_operator.judge.checks.context import CheckContext
+from faultlab_operator.judge.checks.outcomes import (
+    INCOMPLETE_HISTORY,
+    convert_outcome_to_record,
+    make_unknown,
+)
 from faultlab_operator.judge.linearizability import serialize_operation
-from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.own_client.contents import DUPLICATES, LOG_ORDER, OFFSETS, UNEXPECTED
+from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.checks import Check, CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage
 
@@ -83,19 +87,21 @@ def explain_missing_client(check: Check[ContentsRule]) -> str:
     return f"{check.name} is for your own client, and its workloads {join_names(check.workloads or ())}"
 
 
-def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
+def run_content_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Returns the record of one of `CONTENT_CHECKS`, which is `unknown` without the user's own client.
 
     The result is also `unknown` if there is a `gap_ns`, from which operations may be missing, such as the
     write of a value that was read.
     """
+    name = str(entry.check)
     check = CONTENT_CHECKS[name]
+    run = findings.measured.run
     if run.contents is None:
-        return CheckRecord(name, "unknown", 0, 0.0, explain_missing_client(check), exercised=False)
+        return make_unknown(name, explain_missing_client(check), exercised=False)
     violations = run.contents.violations.get(name)
     rule = check.by
-    if gap_ns is not None:
-        return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
+    if findings.measured.gap_ns is not None:
+        return make_unknown(name, INCOMPLETE_HISTORY)
     if violations is None:
         return convert_outcome_to_record(check, CheckOutcome(run.contents.checked), 0.0, "operation", None)
     damage = counted_damage(violations.total, rule.singular, rule.plural, [violations.proof[-1].start])

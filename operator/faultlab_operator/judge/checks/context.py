@@ -7,7 +7,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab_operator.judge.availability import MeasuredDuration
 from faultlab_operator.judge.causality.check import EventOrders
 from faultlab_operator.judge.figures.bounds import FigureChecks
-from faultlab_operator.judge.invariants import check_invariants, iter_system_runs
+from faultlab_operator.judge.invariants import check_invariants
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.steady.state import SteadyState
@@ -37,12 +37,10 @@ class CheckContext:
         self.deadline = deadline
         self.audits = audits
         self.history = HistoryChecks(run.history, run.record.weak_reads, checker, deadline, measured.gap_ns)
-        self.invariants = check_invariants(run.record, run.events, run.history, self.history.check_subset)
+        self.invariants = check_invariants(measured.systems, run.history, self.history.check_subset)
         self.starvation = steady_state.starvation
         self.figures = FigureChecks(run, self.starvation)
-        self.orders = EventOrders(
-            lambda: [system_run for _, _, system_run in iter_system_runs(run, measured.faults)]
-        )
+        self.orders = EventOrders([system.run for system in measured.systems])
 
 
 class ExpectationRule(NamedTuple):
@@ -51,11 +49,14 @@ class ExpectationRule(NamedTuple):
     run: Callable[[ExpectEntry, CheckContext], CheckRecord]
     """Evaluates an entry of `spec.expect`. Its `check` is set, also if it names the anomaly.
 
-    A violation is a "fail" either way: the judge inverts the result for an expected anomaly.
+    A violation is a "fail" either way: the judge inverts the result for an expected anomaly. If the run
+    lacks the data, it raises Unmeasurable or HistoryError, and the result is unknown.
     """
     safety: bool = False
     """Whether a failure of the check proves a safety violation, even in a run that is otherwise invalid."""
     searches_order: bool = False
     """Whether it searches for an order of the operations, which a wrongly reported outcome can rule out."""
+    needs_whole_run: bool = False
+    """Whether a pass becomes unknown if the run was aborted."""
     is_implied: Callable[[CheckContext], bool] | None = None
     """Returns whether a run gets the check even if its scenario does not name it."""

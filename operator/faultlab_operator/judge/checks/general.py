@@ -21,6 +21,7 @@ from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_
 from faultlab_operator.judge.checks.context import CheckContext, ExpectationRule
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS, run_level_check
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.checks.system_checks import run_system_check
 from faultlab_operator.judge.fault_hooks import run_fault_check
 from faultlab_operator.judge.figures.catalog import FIGURES
@@ -89,17 +90,6 @@ def _check_isolation_level(entry: ExpectEntry, findings: CheckContext) -> CheckR
     return run_level_check(measured.run, findings.deadline, measured.gap_ns, str(entry.check))
 
 
-def _check_contents(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Runs the entry's check of what the clients found in the store."""
-    return run_content_check(findings.measured.run, findings.measured.gap_ns, str(entry.check))
-
-
-def _run_system_history_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Runs the entry's check of the history, which a kind of system declares."""
-    measured = findings.measured
-    return run_system_check(measured.run, measured.faults, measured.gap_ns, str(entry.check))
-
-
 def _check_figure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Compares a figure with the entry's bounds, on the steady state if possible, else by `FigureChecks`."""
     steady_state = findings.steady_state
@@ -107,27 +97,6 @@ def _check_figure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
         return findings.figures.check(entry)
     check = check_service if steady_state.is_service else check_steady_state
     return check(steady_state, entry)
-
-
-def _check_pod_expectation(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Decides `readyEndpoints` or `restarts`, which rest on the Kubernetes API and not on requests."""
-    return check_pods(entry, findings.measured.record, findings.steady_state.timeline, findings.starvation)
-
-
-def _check_for_fault(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Runs a check that a kind of fault declares, against the bounds of the entry."""
-    check = FAULT_CHECKS[str(entry.check)]
-    return run_fault_check(check, entry, findings.measured.run, findings.steady_state.timeline)
-
-
-def _check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Decides `noLeaks`: whether the containers' resource usage returned to its earlier level."""
-    return check_leaks(entry, findings.measured.run, findings.starvation)
-
-
-def _check_aftermath(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Decides `workResumes` or `errorsStop`: whether the faults left damage that no request shows."""
-    return check_aftermath(entry, findings.measured.run)
 
 
 def _check_leader_changed(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -140,7 +109,7 @@ def _check_leader_changed(_entry: ExpectEntry, findings: CheckContext) -> CheckR
     injected_ns = findings.measured.injected_ns
     before = elections.find_leader_before(injected_ns)
     if injected_ns is None or before is None:
-        return CheckRecord("leaderChanged", "unknown", 0, 0.0, "no leader is known from before the fault")
+        return make_unknown("leaderChanged", "no leader is known from before the fault")
     later = elections.list_events_since(injected_ns)
     others = [event for event in later if event.subject != before]
     if others:
@@ -174,7 +143,7 @@ def _check_leader_unchanged(entry: ExpectEntry, findings: CheckContext) -> Check
     injected_ns = findings.measured.injected_ns
     before = elections.find_leader_before(injected_ns)
     if injected_ns is None or before is None:
-        return CheckRecord("leaderUnchanged", "unknown", 0, 0.0, "no leader is known from before the fault")
+        return make_unknown("leaderUnchanged", "no leader is known from before the fault")
     later = elections.list_events_since(injected_ns)
     figures = (Figure("elections", "Elections since the fault began", len(later), harm=True),)
     if not later:
@@ -223,14 +192,14 @@ def _check_duration_limit(entry: ExpectEntry, findings: CheckContext) -> CheckRe
         damage = _make_duration_damage(f"{prefix} at least", length_ms, measure)
         message = f"between {length_ms:,.0f} and {measure.at_most_ms:,.0f} ms; {expected}"
     else:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {measure.reason}")
+        return make_unknown(name, f"cannot be measured: {measure.reason}")
     if (outage := measure.outage) is not None:
         delay_ms = findings.starvation.delay_ns(outage) / NS_PER_MS
         if delay_ms and length_ms - delay_ms <= limit.ms:
             when = f"of the outage, which may have added {delay_ms:,.0f} ms"
             return findings.starvation.excuse(CheckRecord(name, "fail", 0, 0.0, message), [outage], when)
     if length_ms <= limit.ms:
-        return CheckRecord(name, "unknown", 0, 0.0, f"{message}; {measure.reason}")
+        return make_unknown(name, f"{message}; {measure.reason}")
     return CheckRecord(name, "fail", 0, 0.0, message, damage=damage)
 
 
@@ -249,7 +218,7 @@ def _decide_all(checks: Mapping[str, Check[Any]], rule: ExpectationRule) -> list
     return [check.with_decider(rule) for check in checks.values()]
 
 
-HISTORY_RULE: Final = ExpectationRule(_run_system_history_check, safety=True)
+HISTORY_RULE: Final = ExpectationRule(run_system_check, safety=True)
 """Decides a system's own check of the clients' operations."""
 
 _DECLARED: Final = (
@@ -316,7 +285,7 @@ _DECLARED: Final = (
     *_decide_all(MODEL_CHECKS, ExpectationRule(_check_consistency_model, safety=True, searches_order=True)),
     *_decide_all(LEVEL_CHECKS, ExpectationRule(_check_isolation_level, safety=True, searches_order=True)),
     *_decide_all(ISOLATION_CHECKS, ExpectationRule(_check_isolation_anomaly, safety=True)),
-    *_decide_all(CONTENT_CHECKS, ExpectationRule(_check_contents, safety=True)),
+    *_decide_all(CONTENT_CHECKS, ExpectationRule(run_content_check, safety=True)),
     Check(
         name=WALL_CLOCK_ORDER,
         question="Do the members' timestamps put every event after those that happened before it?",
@@ -327,12 +296,12 @@ _DECLARED: Final = (
     ),
     *_decide_all(collect_system_checks(OfHistory), HISTORY_RULE),
     *_decide_all({**FIGURES, **STEADY_CHECKS}, ExpectationRule(_check_figure)),
-    *_decide_all(POD_CHECKS, ExpectationRule(_check_pod_expectation)),
-    *_decide_all(FAULT_CHECKS, ExpectationRule(_check_for_fault)),
-    NO_LEAKS.with_decider(ExpectationRule(_check_leaks)),
+    *_decide_all(POD_CHECKS, ExpectationRule(check_pods, needs_whole_run=True)),
+    *_decide_all(FAULT_CHECKS, ExpectationRule(run_fault_check, needs_whole_run=True)),
+    NO_LEAKS.with_decider(ExpectationRule(check_leaks)),
     NO_WRONG_RESPONSES,
     NO_FALSE_REJECTIONS,
-    *_decide_all(AFTERMATH_CHECKS, ExpectationRule(_check_aftermath)),
+    *_decide_all(AFTERMATH_CHECKS, ExpectationRule(check_aftermath)),
     AUDIT.with_decider(ExpectationRule(lambda _, findings: select_worst_audit(findings.audits), safety=True)),
 )
 CHECKS: Final[Mapping[str, Check[ExpectationRule]]] = {check.name: check for check in _DECLARED}

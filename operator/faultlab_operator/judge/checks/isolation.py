@@ -10,15 +10,17 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, combinations
 from typing import Any, Final, NamedTuple
 
-from faultlab.checker.consistency.steps import describe_operation
 from faultlab.contract.load import ABORTS, ENTRY_DOLLARS, LIST_APPEND, Pattern, is_long_fork
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_dollars, format_history_time
-from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
-from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
-from faultlab_operator.judge.linearizability import serialize_operation
+from faultlab_operator.judge.checks.outcomes import (
+    INCOMPLETE_HISTORY,
+    convert_outcome_to_record,
+    make_unknown,
+)
+from faultlab_operator.judge.linearizability import build_cycle_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.systems.checks import Check, CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage, sample_onsets
@@ -292,17 +294,11 @@ def _build_evidence(rule: PatternRule, proof: Sequence[Operation]) -> dict[str, 
     """
     ring = zip(proof, (*proof[1:], *proof[:1]), strict=True)
     pairs = zip(ring, rule.edges, strict=True) if len(proof) == len(rule.edges) else ()
-    return {
-        "anomaly": rule.cycle,
-        "operations": [
-            {**serialize_operation(operation), "label": describe_operation(operation)} for operation in proof
-        ],
-        "cycle": [
-            {"before": before.index, "after": after.index, "kind": kind, "why": why}
-            for (before, after), (kind, why) in pairs
-        ],
-        "premises": [],
-    }
+    cycle = [
+        {"before": before.index, "after": after.index, "kind": kind, "why": why}
+        for (before, after), (kind, why) in pairs
+    ]
+    return build_cycle_evidence(rule.cycle, proof, cycle)
 
 
 def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
@@ -316,7 +312,7 @@ def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> Chec
     transactions = run.record.scenario_spec.load.transactions
     if transactions is None or transactions.pattern != rule.pattern:
         message = f"this load cannot show it: write load.transactions.pattern: {rule.pattern}"
-        return CheckRecord(name, "unknown", 0, 0.0, message, exercised=False)
+        return make_unknown(name, message, exercised=False)
     groups = group_transactions(run.operations)
     outcome = rule.run(groups)
     outcome = outcome._replace(figures=(*outcome.figures, *build_abort_figures(groups)))

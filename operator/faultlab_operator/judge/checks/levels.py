@@ -6,12 +6,10 @@ from typing import Final
 
 import msgspec
 
-from faultlab.checker.consistency.steps import describe_operation
 from faultlab.checker.isolation import LEVELS, as_dependencies, check_isolation, explain
 from faultlab.checker.isolation.levels import Rule
 from faultlab.contract.load import LIST_APPEND
 from faultlab.contract.run import CheckRecord
-from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
 from faultlab_operator.judge.checks.isolation import (
     NO_OVERLAP,
@@ -19,8 +17,8 @@ from faultlab_operator.judge.checks.isolation import (
     count_at_risk,
     group_transactions,
 )
-from faultlab_operator.judge.checks.system_checks import INCOMPLETE_HISTORY
-from faultlab_operator.judge.linearizability import serialize_operation
+from faultlab_operator.judge.checks.outcomes import INCOMPLETE_HISTORY, make_unknown
+from faultlab_operator.judge.linearizability import build_cycle_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.systems.checks import Check
 from faultlab_operator.systems.damage import counted_damage
@@ -98,20 +96,18 @@ def _explain_blind_spot(transactions: Sequence[Operation], level: str) -> str:
 def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name: str) -> CheckRecord:
     """Checks the run's transactions against the isolation level `name`.
 
-    `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing.
+    `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing. Raises
+    HistoryError if the history is malformed.
     """
     transactions = _to_elle_transactions(run.operations)
     if not transactions:
         message = "the load ran no transactions on lists: write load.transactions"
-        return CheckRecord(name, "unknown", 0, 0.0, message, exercised=False)
+        return make_unknown(name, message, exercised=False)
     if gap_ns is not None or not run.record.history_complete:
-        return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
-    try:
-        run.require_well_formed()
-        limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
-        outcome = check_isolation(transactions, CHECKED_LEVELS[name].name, time_limit_s=limit_s)
-    except HistoryError as error:
-        return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
+        return make_unknown(name, INCOMPLETE_HISTORY)
+    run.require_well_formed()
+    limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
+    outcome = check_isolation(transactions, CHECKED_LEVELS[name].name, time_limit_s=limit_s)
     groups = group_transactions(run.operations)
     # The errors of a user's own client do not tell a conflict from any other refusal.
     figures = () if run.record.workload else build_abort_figures(groups)
@@ -133,14 +129,7 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
         candidate for candidate in outcome.anomalies if CHECKED_LEVELS[name].includes(LEVELS[candidate.level])
     ]
     anomaly = next((candidate for candidate in forbidden if candidate.cycle), forbidden[0])
-    evidence = {
-        "anomaly": anomaly.title,
-        "operations": [
-            {**serialize_operation(op), "label": describe_operation(op)} for op in anomaly.transactions
-        ],
-        "cycle": msgspec.to_builtins(list(as_dependencies(anomaly))),
-        "premises": [],
-    }
+    evidence = build_cycle_evidence(anomaly.title, anomaly.transactions, as_dependencies(anomaly))
     clause = f"case of {anomaly.title} broke {LEVEL_CHECKS[name].by}"
     onset_ns = max((op.start for op in anomaly.transactions), default=None)
     damage = counted_damage(1, clause, clause, [onset_ns], at_least=True)

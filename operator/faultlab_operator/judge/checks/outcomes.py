@@ -1,4 +1,4 @@
-"""Turns what a system's check returned into a record."""
+"""Builds the records of checks, and their evidence."""
 
 from typing import Any, Final
 
@@ -6,10 +6,18 @@ from faultlab.contract.run import CheckRecord
 from faultlab.text import format_count
 from faultlab_operator.systems.checks import Check, CheckOutcome
 
+INCOMPLETE_HISTORY: Final = "operations may be missing from the history, so it proves nothing"
 _NOTHING_CHECKED: Final = {
     "event": "no member reported an event to compare",
     "operation": "no operation could have violated it",
 }
+
+
+def make_unknown(
+    name: str, message: str, *, exercised: bool = True, busy_machine: bool = False
+) -> CheckRecord:
+    """Returns the record of a check that could not be decided. `message` says why."""
+    return CheckRecord(name, "unknown", 0, 0.0, message, exercised=exercised, busy_machine=busy_machine)
 
 
 def convert_outcome_to_record(

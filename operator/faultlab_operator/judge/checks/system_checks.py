@@ -1,38 +1,34 @@
 """Runs the checks that systems define over the clients' operations."""
 
 import time
-from collections.abc import Sequence
 
 from faultlab.contract.run import CheckRecord
-from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
-from faultlab_operator.judge.invariants import iter_system_runs
+from faultlab_operator.judge.checks.context import CheckContext
+from faultlab_operator.judge.checks.outcomes import (
+    INCOMPLETE_HISTORY,
+    convert_outcome_to_record,
+    make_unknown,
+)
 from faultlab_operator.judge.linearizability import MAX_EVIDENCE, serialize_operation
-from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.windows import FaultWindow
+from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.checks import OfHistory, to_check_outcome
 
-INCOMPLETE_HISTORY = "operations may be missing from the history, so it proves nothing"
 
+def run_system_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Runs the entry's check, which the system under load declares, and returns its record.
 
-def run_system_check(
-    run: RecordedRun, faults: Sequence[FaultWindow], gap_ns: int | None, name: str
-) -> CheckRecord:
-    """Runs the check `name` of the system under load, and returns its record.
-
-    The result is `unknown` if the system lacks the check, if the history is malformed, or if there is a
-    `gap_ns`, from which operations may be missing.
+    The result is `unknown` if the system lacks the check, or if operations may be missing. Raises
+    HistoryError if the history is malformed.
     """
-    if gap_ns is not None:
-        return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE_HISTORY)
-    try:
-        run.require_well_formed()
-    except HistoryError as error:
-        return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
-    for system_name, system, system_run in iter_system_runs(run, faults):
+    name = str(entry.check)
+    measured = findings.measured
+    if measured.gap_ns is not None:
+        return make_unknown(name, INCOMPLETE_HISTORY)
+    measured.run.require_well_formed()
+    for system_name, system, system_run in measured.systems:
         check = system.checks.decided_by(OfHistory).get(name)
-        if check is None or run.record.system_under_load not in ("", system_name):
+        if check is None or measured.record.system_under_load not in ("", system_name):
             continue
         started = time.perf_counter()
         outcome = to_check_outcome(check.by.run(system_run))
@@ -43,4 +39,4 @@ def run_system_check(
         ]
         evidence = {"operations": operations, "count": len(proof)}
         return convert_outcome_to_record(check, outcome, elapsed_ms, "operation", evidence)
-    return CheckRecord(name, "unknown", 0, 0.0, "the system under load does not have this check")
+    return make_unknown(name, "the system under load does not have this check")

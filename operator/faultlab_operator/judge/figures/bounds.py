@@ -9,6 +9,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.figures.catalog import FIGURES, Period, Unmeasurable
 from faultlab_operator.judge.figures.values import FigureValue, get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -46,9 +47,9 @@ class FigureChecks:
             divisor = self._measure(figure, baseline)[0] if baseline else 1
             value, text = self._measure(figure, during)
         except Unmeasurable as error:
-            return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {error}")
+            return make_unknown(name, f"cannot be measured: {error}")
         if not divisor:
-            return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: it was 0 during {baseline}")
+            return make_unknown(name, f"cannot be measured: it was 0 during {baseline}")
         figure_value = FigureValue(self._run.record, figure, during, value)
         value /= divisor
         ratio = f", {value:.2f} times the figure during {baseline}" if baseline else ""

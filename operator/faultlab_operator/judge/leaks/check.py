@@ -17,10 +17,11 @@ from faultlab_operator.common.formatting import format_duration, format_quantity
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.checks.context import CheckContext
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.leaks.growth import LEVEL_SAMPLES, TREND_SAMPLES, Growth, UsageComparison
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.runs.resource_usage import ContainerUsage, Resource
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
@@ -30,22 +31,25 @@ MAX_PLATEAU_DRIFT: Final = 0.1
 """Usage has levelled off if it moved by at most this share of its growth in the final period."""
 
 
-def check_leaks(entry: ExpectEntry, run: RecordedRun, starvation: Starvation) -> CheckRecord:
+def check_leaks(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Fails if a container's resource usage has grown beyond the entry's tolerance since before the faults.
 
     The result is `unknown` if samples are missing, or if something other than a leak may explain the growth.
     Raises SpecError if the entry has a malformed value.
     """
+    run = findings.measured.run
+    starvation = findings.starvation
     usage = run.resource_usage
     if not usage.containers:
-        return _make_unknown("the containers' resource usage was not recorded")
+        return make_unknown(NO_LEAKS.name, "the containers' resource usage was not recorded")
     if not usage.onsets_ns or usage.healed_ns is None or run.record.load_started_at is None:
-        return _make_unknown("the run ended before the system could settle")
+        return make_unknown(NO_LEAKS.name, "the run ended before the system could settle")
     comparison = UsageComparison(usage, entry, run.record.scenario_spec.load.users)
     if entry.of and not comparison.containers:
         workloads = abbreviate_names(sorted({container.workload for container in usage.containers.values()}))
-        return _make_unknown(
-            f"no workload, pod or container is named {entry.of}: write one of {', '.join(workloads)}"
+        return make_unknown(
+            NO_LEAKS.name,
+            f"no workload, pod or container is named {entry.of}: write one of {', '.join(workloads)}",
         )
 
     zero_ns = parse_wall_ns(run.record.load_started_at)
@@ -70,8 +74,10 @@ def check_leaks(entry: ExpectEntry, run: RecordedRun, starvation: Starvation) ->
         return _report_leaks(leaks, comparison, zero_ns)
     if backlogs:
         cause = starvation.describe([final_period], "at the end")
-        return _make_unknown(f"{_join(backlogs)}; this may be a backlog, as {cause}", busy_machine=True)
-    return _make_unknown(_join(problems)) if problems else _report_survivors(comparison)
+        return make_unknown(
+            NO_LEAKS.name, f"{_join(backlogs)}; this may be a backlog, as {cause}", busy_machine=True
+        )
+    return make_unknown(NO_LEAKS.name, _join(problems)) if problems else _report_survivors(comparison)
 
 
 def _explain_missing_data(container: ContainerUsage, comparison: UsageComparison, agent_error: str) -> str:
@@ -179,8 +185,8 @@ def _report_survivors(comparison: UsageComparison) -> CheckRecord:
     killed = [container.label for container in original if container.state == "killed"]
     survivors = len(original) - len(killed)
     if not survivors:
-        return _make_unknown(
-            "no container ran from before the fault until the end, and a restart hides a leak"
+        return make_unknown(
+            NO_LEAKS.name, "no container ran from before the fault until the end, and a restart hides a leak"
         )
     held = f"resource usage returned to its level in {format_count(survivors, 'container')}"
     if killed:
@@ -202,8 +208,3 @@ def _format_change(growth: Growth) -> str:
 def _join(clauses: Sequence[str]) -> str:
     """Joins the first MAX_NAMED distinct clauses with semicolons, and counts the rest."""
     return join_clauses(list(dict.fromkeys(clauses)), MAX_NAMED)
-
-
-def _make_unknown(message: str, *, busy_machine: bool = False) -> CheckRecord:
-    """Returns a `noLeaks` record with the result unknown, and the message as the reason."""
-    return CheckRecord(NO_LEAKS.name, "unknown", 0, 0.0, message, busy_machine=busy_machine)

@@ -9,6 +9,7 @@ from faultlab.contract.own_client import FailedAssertion
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
 from faultlab_operator.common.formatting import format_history_time, format_times
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.linearizability import serialize_operation
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import AUDIT
@@ -41,7 +42,7 @@ def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion
     clause = make_one_line(first.message).removesuffix(".")
     if run.client_notes.misses:
         message = f'it found "{clause}", but the client lacked a file that was not sent'
-        return CheckRecord(name, "unknown", 0, 0.0, message, check=AUDIT.name)
+        return make_unknown(name, message, check=AUDIT.name)
 
     count = format_times(len(failures))
     if any(assertion.is_last_recorded for _, assertion in run.client_notes.assertions):

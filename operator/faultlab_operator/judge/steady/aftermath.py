@@ -9,8 +9,9 @@ from typing import Final
 from faultlab.contract.run import CheckRecord
 from faultlab.text import join_names
 from faultlab_operator.common.formatting import format_duration, format_times
+from faultlab_operator.judge.checks.context import CheckContext
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.diagnosis.new_errors import count_lasting_errors
-from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import WORK_RESUMES
 from faultlab_operator.judge.steady.requests import MAX_NAMED
 from faultlab_operator.runs.aftermath import MIN_SHARE, get_wait_ns
@@ -22,15 +23,16 @@ EXCUSED_RESTARTS_SHARE: Final = 1 / 3
 """The share of the wait in which a container may still exit because its dependency is starting."""
 
 
-def check_aftermath(entry: ExpectEntry, run: RecordedRun) -> CheckRecord:
+def check_aftermath(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Fails if damage was left when the entry's time after the heal was over.
 
     The result is unknown if the run ended earlier with such damage, or could not measure it.
     """
     name = str(entry.check)
+    run = findings.measured.run
     aftermath = run.record.aftermath
     if aftermath is None:
-        return CheckRecord(name, "unknown", 0, 0.0, "the time after the faults was not recorded")
+        return make_unknown(name, "the time after the faults was not recorded")
     gaps: list[str] = []
     if name == WORK_RESUMES.name:
         excused_ns = aftermath.healed_ns + EXCUSED_RESTARTS_SHARE * get_wait_ns(entry)
@@ -66,7 +68,7 @@ def check_aftermath(entry: ExpectEntry, run: RecordedRun) -> CheckRecord:
             return CheckRecord(name, "fail", 0, 0.0, message)
         gaps.append(f"{message}; but the run ended before drainTimeout")
     if gaps:
-        return CheckRecord(name, "unknown", 0, 0.0, "; ".join(gaps[:MAX_NAMED]))
+        return make_unknown(name, "; ".join(gaps[:MAX_NAMED]))
     return CheckRecord(name, "pass", 0, 0.0, held)
 
 

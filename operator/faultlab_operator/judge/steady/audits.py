@@ -14,6 +14,7 @@ from faultlab.text import format_count, join_names
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.steady.catalog import AUDIT
@@ -85,7 +86,7 @@ def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[
 def select_worst_audit(checks: Sequence[CheckRecord]) -> CheckRecord:
     """Returns the worst result of `check_audits`, which decides an `audit` entry of `expect`."""
     if not checks:
-        return CheckRecord(AUDIT.name, "unknown", 0, 0.0, "the Locust file has no audit that ran")
+        return make_unknown(AUDIT.name, "the Locust file has no audit that ran")
     return max(checks, key=lambda check: (check.result == "fail", check.result == "unknown"))
 
 

@@ -17,6 +17,7 @@ from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.figures.values import FigureValue
 from faultlab_operator.judge.replaced_pods import check_successors
@@ -89,7 +90,7 @@ def check_steady_state(state: SteadyState, entry: ExpectEntry) -> CheckRecord:
     except Unmeasurable as error:
         cause = "the run was aborted" if state.record.abort_reason and during != "before" else error
         is_busy = isinstance(cause, StarvedBaseline)
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {cause}", busy_machine=is_busy)
+        return make_unknown(name, f"cannot be measured: {cause}", busy_machine=is_busy)
     if record.result == "pass" and state.record.abort_reason and during not in BASELINE_PERIODS:
         return make_undecided(record, f"the run was aborted; until then {record.message}")
     return record
@@ -332,4 +333,4 @@ def _make_undecided_recovery(name: str, recovery: Recovery, expected: str) -> Ch
     """Returns the result for a recovery that is late only because an endpoint is rarely used, or silent."""
     silent = "that may be caused by the Locust file, which reported no failure"
     excuse = "too few requests failed to be sure" if recovery.is_open else silent
-    return CheckRecord(name, "unknown", 0, 0.0, f"{recovery.describe()}; {expected}; but {excuse}")
+    return make_unknown(name, f"{recovery.describe()}; {expected}; but {excuse}")

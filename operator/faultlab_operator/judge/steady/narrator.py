@@ -24,7 +24,13 @@ from faultlab_operator.judge.steady.requests import MAX_NAMED, make_printable
 from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.story.faults import describe_fault, describe_restarts
-from faultlab_operator.judge.story.narrative import MAX_SENTENCES, Remark, Story, describe_existing
+from faultlab_operator.judge.story.narrative import (
+    MAX_SENTENCES,
+    Remark,
+    Story,
+    describe_existing,
+    order_sentences,
+)
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import Sentence
 
@@ -126,10 +132,7 @@ class ServiceNarrator:
             for recovery in self._recoveries
         ]
         rollouts = self._describe_rollouts()
-        in_order = sorted([*timed, *recoveries, *rollouts], key=lambda sentence: sentence.time_ns)
-        timeline = [sentence.text for sentence in in_order]
-        if len(timeline) > MAX_SENTENCES:
-            timeline[MAX_SENTENCES:] = ["The run's events show what happened after that."]
+        timeline = order_sentences([*timed, *recoveries, *rollouts])
         if (after := self._tallies.get("after")) is not None:
             timeline.append(
                 f"From {format_history_time(after.period.windows[0].start_ns)} on, "

@@ -9,7 +9,7 @@ import msgspec
 from faultlab.contract.load import START_UP_NS, LoadChange
 from faultlab.contract.users import USERS, UsersReport
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.availability import Window, merge_overlapping
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.figures.values import get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -128,13 +128,9 @@ class Timeline:
 
         The windows must be ordered by start.
         """
-        merged: list[Window] = []
-        for window in windows:
-            start_ns, end_ns = window.start_ns, min(window.end_ns, self.end_ns)
-            if merged and start_ns <= merged[-1].end_ns:
-                merged[-1] = Window(merged[-1].start_ns, max(end_ns, merged[-1].end_ns))
-            elif start_ns < end_ns:
-                merged.append(Window(start_ns, end_ns))
+        merged = merge_overlapping(
+            Window(window.start_ns, min(window.end_ns, self.end_ns)) for window in windows
+        )
         unconfirmed = tuple(find_unconfirmed_start(self._record, window) for window in merged)
         return Period(tuple(merged), self.end_ns, is_fault=True, unconfirmed=unconfirmed)
 

@@ -10,13 +10,13 @@ from faultlab.text import format_count, join_names
 from faultlab_operator.common.formatting import format_duration, format_times
 from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.starvation import Starvation
+from faultlab_operator.judge.checks.context import CheckContext
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.starved_probes import OUT_OF_MEMORY, drop_starved_probes, was_stopped
 from faultlab_operator.judge.steady.bounds import BROKEN_BEFORE
 from faultlab_operator.judge.steady.catalog import READY_ENDPOINTS, RESTARTS
 from faultlab_operator.judge.steady.endpoints import ServiceEndpoints
-from faultlab_operator.judge.steady.periods import BASELINE_PERIODS, Timeline, describe_period
+from faultlab_operator.judge.steady.periods import BASELINE_PERIODS, describe_period
 from faultlab_operator.judge.steady.requests import MAX_NAMED
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.pod_records import Restart
@@ -30,36 +30,29 @@ AFTERMATH_NS: Final = 10 * NS_PER_S
 """A paused container gets the kubelet's SIGTERM only at the heal, and ends some time later."""
 
 
-def check_pods(
-    entry: ExpectEntry, record: RunRecord, timeline: Timeline, starvation: Starvation
-) -> CheckRecord:
+def check_pods(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Checks a bound on restarts or ready endpoints over the entry's period, or else over the whole run.
 
-    A violation is `unknown` if starvation explains it or if it also occurred before the faults, and so is a
-    pass in an aborted run.
+    A violation is `unknown` if starvation explains it, or if it also occurred before the faults. Raises
+    Unmeasurable.
     """
-    name = str(entry.check)
+    record = findings.measured.record
+    timeline = findings.steady_state.timeline
     when = describe_period(entry.during) if entry.during else "under load"
-    decide = _check_restarts if name == RESTARTS else _check_ready_endpoints
-    try:
-        windows = (
-            timeline.get_period(entry.during).windows if entry.during else timeline.get_whole_period().windows
-        )
-        check = decide(entry, record, windows, when)
-        if check.result == "fail":
-            unstarved = drop_starved_probes(record, starvation)
-            if decide(entry, unstarved, windows, when).result != "fail":
-                return starvation.excuse(check, windows, when)
-        if check.result == "fail" and timeline.is_disturbed and entry.during not in BASELINE_PERIODS:
-            # A fault is not to blame for a bound that the system did not keep without it.
-            before = [Window(timeline.start_ns, timeline.onset_ns)]
-            earlier = decide(entry, record, before, describe_period("before"))
-            if earlier.result == "fail":
-                return CheckRecord(name, "unknown", 0, 0.0, f"{BROKEN_BEFORE}: {earlier.message}")
-    except Unmeasurable as error:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {error}")
-    if check.result == "pass" and record.abort_reason:
-        return CheckRecord(name, "unknown", 0, 0.0, f"the run was aborted; until then {check.message}")
+    decide = _check_restarts if entry.check == RESTARTS else _check_ready_endpoints
+    period = timeline.get_period(entry.during) if entry.during else timeline.get_whole_period()
+    check = decide(entry, record, period.windows, when)
+    if check.result != "fail":
+        return check
+    unstarved = drop_starved_probes(record, findings.starvation)
+    if decide(entry, unstarved, period.windows, when).result != "fail":
+        return findings.starvation.excuse(check, period.windows, when)
+    if timeline.is_disturbed and entry.during not in BASELINE_PERIODS:
+        # A fault is not to blame for a bound that the system did not keep without it.
+        before = [Window(timeline.start_ns, timeline.onset_ns)]
+        earlier = decide(entry, record, before, describe_period("before"))
+        if earlier.result == "fail":
+            return make_unknown(check.name, f"{BROKEN_BEFORE}: {earlier.message}")
     return check
 
 
@@ -87,7 +80,7 @@ def _check_ready_endpoints(
     if fewest is None or unknown_ns > MAX_UNRECORDED_NS:
         cause = f": {record.endpoints.error}" if record.endpoints and record.endpoints.error else ""
         message = f"the Service's endpoints were not recorded for {format_duration(unknown_ns)} {when}{cause}"
-        return CheckRecord(READY_ENDPOINTS, "unknown", 0, 0.0, message)
+        return make_unknown(READY_ENDPOINTS, message)
     clause = f"{subject} at least {format_count(fewest, 'ready endpoint')} {when}"
     return CheckRecord(READY_ENDPOINTS, "pass", 0, 0.0, f"{clause}; {expected}", held=clause)
 
@@ -100,7 +93,7 @@ def _check_restarts(
     Restarts of containers that a fault kept down do not count.
     """
     if record.restarts is None or record.load_started_at is None:
-        return CheckRecord(RESTARTS, "unknown", 0, 0.0, "the containers' restarts were not recorded")
+        return make_unknown(RESTARTS, "the containers' restarts were not recorded")
     zero_ns = parse_wall_ns(record.load_started_at)
     expected = f"at most {entry.at_most} expected"
     restarts: list[Restart] = []
@@ -122,7 +115,7 @@ def _check_restarts(
         return CheckRecord(RESTARTS, "fail", 0, 0.0, message, damage=damage)
     if (unseen_ns := record.restarts.since_ns - zero_ns - windows[0].start_ns) > MAX_UNRECORDED_NS:
         message = f"restarts were not recorded for the first {format_duration(unseen_ns)} {when}"
-        return CheckRecord(RESTARTS, "unknown", 0, 0.0, message)
+        return make_unknown(RESTARTS, message)
     return CheckRecord(RESTARTS, "pass", 0, 0.0, message, held=clause)
 
 

@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 
 from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_duration
-from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.availability import Window, iter_uncovered
 from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import JudgedRequest
 from faultlab_operator.judge.steady.tally import OTHERS, Tally
@@ -164,17 +164,6 @@ def is_deserted(period: Period, before: Tally) -> bool:
         if any(gap.length_ns > max_gap_ns for gap in iter_uncovered(spans, window)):
             return True
     return False
-
-
-def iter_uncovered(spans: Iterable[tuple[int, int]], window: Window) -> Iterator[Window]:
-    """Yields the intervals from the window's start on that no span covers. Spans are ordered by start."""
-    covered_until_ns = window.start_ns
-    for start_ns, end_ns in spans:
-        if start_ns > covered_until_ns:
-            yield Window(covered_until_ns, start_ns)
-        covered_until_ns = max(covered_until_ns, end_ns)
-    if window.end_ns > covered_until_ns:
-        yield Window(covered_until_ns, window.end_ns)
 
 
 def find_abandoned_endpoints(tally: Tally, before: Tally) -> list[str]:

@@ -10,9 +10,9 @@ from statistics import fmean
 from typing import Final, NamedTuple
 
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.availability import Window, iter_uncovered
 from faultlab_operator.judge.steady.requests import JudgedRequest, get_status_code
-from faultlab_operator.judge.steady.stalls import User, iter_uncovered
+from faultlab_operator.judge.steady.stalls import User
 
 MIN_USE_NS: Final = 2 * NS_PER_S
 """A shorter use cannot be told from the logins of users who are starting."""

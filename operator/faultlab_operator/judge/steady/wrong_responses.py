@@ -7,7 +7,7 @@ from faultlab.contract.summary import Damage
 from faultlab.history.operations import Operation
 from faultlab.text import format_count
 from faultlab_operator.judge.checks.context import CheckContext, ExpectationRule
-from faultlab_operator.judge.figures.catalog import Unmeasurable
+from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.steady.evidence import collect_evidence
 from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import (
@@ -47,14 +47,11 @@ def _check_responses(_entry: ExpectEntry, findings: CheckContext) -> CheckRecord
     name = NO_WRONG_RESPONSES.name
     requests = findings.steady_state.requests
     timeline = findings.steady_state.timeline
-    try:
-        # A service may be slow while the users start, but it may not be wrong.
-        judged = list(requests.select(Period.between(0, timeline.get_whole_period().cutoff_ns)))
-    except Unmeasurable as error:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be measured: {error}")
+    # A service may be slow while the users start, but it may not be wrong.
+    judged = list(requests.select(Period.between(0, timeline.get_whole_period().cutoff_ns)))
     successes = sum(_has_success_status(request.operation) for request in judged)
     if not successes:
-        return CheckRecord(name, "unknown", 0, 0.0, "no response had a 2xx status")
+        return make_unknown(name, "no response had a 2xx status")
     responses = f"{format_count(successes, 'response')} with a 2xx status"
     wrong = list(filter(_is_wrong_response, judged))
     if not wrong:

@@ -4,7 +4,7 @@ Every sentence is computed from the run's own events and operations, never from 
 done. `tests/e2e/recount` computes each number a second time: a new sentence with a number needs a rule there.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from faultlab.contract.run import FaultRecord
@@ -22,7 +22,7 @@ from faultlab_operator.judge.reachability import (
     find_system_hit_by,
     get_leader_title,
 )
-from faultlab_operator.judge.rollouts import describe_rollouts, find_rollouts
+from faultlab_operator.judge.rollouts import find_rollouts
 from faultlab_operator.judge.story.availability import describe_outage, describe_sides
 from faultlab_operator.judge.story.faults import describe_fault, describe_restarts, find_fenced_members
 from faultlab_operator.judge.story.leadership import LeadershipNarrator
@@ -31,7 +31,7 @@ from faultlab_operator.judge.story.lost_writes import (
     describe_stale_reads,
     explain_lost_writes,
 )
-from faultlab_operator.judge.windows import select_during_fault, to_history_ns
+from faultlab_operator.judge.windows import list_begun_faults, select_during_fault, to_history_ns
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import ReportSection, Sentence
 
@@ -94,7 +94,7 @@ def narrate(
         return Story()
     end_ns = compute_totals(run.operations).end_ns
     chapters = list(_build_chapters(run, useful_operations, end_ns))
-    rollouts = list(describe_rollouts(find_rollouts(run.events)))
+    rollouts = [Sentence(rollout.start_ns, rollout.describe()) for rollout in find_rollouts(run.events)]
     stale = list(describe_stale_reads(run.staleness, run.missing_writes))
     lost, aftermath = _describe_losses(run, useful_operations, losses)
     ending: list[str] = []
@@ -134,20 +134,21 @@ def narrate(
 def _merge_timeline(
     chapters: Sequence[_Chapter], sections: Sequence[ReportSection], rollouts: Sequence[Sentence]
 ) -> list[str]:
-    """Returns the distinct dated sentences of the faults, systems and rollouts, in the order of time.
-
-    After MAX_SENTENCES, a last sentence refers to the run's events.
-    """
+    """Returns the distinct dated sentences of the faults, systems and rollouts, in the order of time."""
     timed = list(rollouts)
     for chapter in chapters:
         timed += chapter.sentences
     for section in sections:
         timed += section.timed
     # An outage that touches two faults is found twice.
-    in_order = sorted(dict.fromkeys(timed), key=lambda sentence: sentence.time_ns)
-    timeline = [sentence.text for sentence in in_order[:MAX_SENTENCES]]
-    if len(in_order) > MAX_SENTENCES:
-        timeline.append("The run's events show what happened after that.")
+    return order_sentences(dict.fromkeys(timed))
+
+
+def order_sentences(sentences: Iterable[Sentence]) -> list[str]:
+    """Returns the sentences in the order of time. After MAX_SENTENCES, a last one refers to the events."""
+    timeline = [sentence.text for sentence in sorted(sentences, key=lambda sentence: sentence.time_ns)]
+    if len(timeline) > MAX_SENTENCES:
+        timeline[MAX_SENTENCES:] = ["The run's events show what happened after that."]
     return timeline
 
 
@@ -190,14 +191,7 @@ def _build_chapters(
     run: RecordedRun, useful_operations: Sequence[Operation], end_ns: int
 ) -> Iterator[_Chapter]:
     """Yields a chapter of the story for each fault that took effect, in order of onset."""
-    record = run.record
-    faults: list[tuple[FaultRecord, Window]] = []
-    for fault in record.faults:
-        if fault.onset is not None:
-            start_ns = to_history_ns(record, fault.onset)
-            healed_ns = to_history_ns(record, fault.healed_at) if fault.healed_at else max(start_ns, end_ns)
-            faults.append((fault, Window(start_ns, healed_ns)))
-    faults.sort(key=lambda pair: pair[1].start_ns)
+    faults = list_begun_faults(run.record, end_ns)
     for index, (fault, window) in enumerate(faults):
         next_ns = faults[index + 1][1].start_ns if index + 1 < len(faults) else max(end_ns, window.end_ns)
         active = [other for other, other_window in faults[:index] if other_window.contains(window.start_ns)]

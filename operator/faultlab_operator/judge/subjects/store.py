@@ -18,7 +18,7 @@ from faultlab_operator.judge.client_coverage import CoverageWindow, find_idle_cl
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.load_calibration import build_calibration_notes, find_slow_machine_doubt
 from faultlab_operator.judge.measurements import Measurements
-from faultlab_operator.judge.measures import MeasureInputs, measure_durations
+from faultlab_operator.judge.measures import measure_durations
 from faultlab_operator.judge.own_client.findings import (
     build_client_figures,
     build_client_notes,
@@ -54,15 +54,7 @@ class StoreSubject:
         self._measured = measured
         self._record = measured.record
         self._operations = measured.run.operations
-        has_leaders = bool(measured.elections.events)
-        inputs = MeasureInputs(
-            measured.record,
-            measured.useful_operations,
-            has_leaders,
-            measured.own_failover,
-            measured.elections.events,
-        )
-        self.durations = measure_durations(inputs, measured.faults, measured.baseline)
+        self.durations = measure_durations(measured)
         self.steady_state = SteadyState(measured)
         self.unready = measured.record.unready
 

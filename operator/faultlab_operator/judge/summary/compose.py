@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from faultlab.contract.run import CheckRecord, Verdict
 from faultlab.contract.summary import Damage, Figure, Summary
 from faultlab.history.totals import compute_totals
-from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.consistency import STOP_AT_FIRST_PROOF
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -24,7 +23,7 @@ from faultlab_operator.judge.summary.blame import (
 )
 from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome, is_demonstrated_anomaly
 from faultlab_operator.judge.summary.remedies import find_remedies
-from faultlab_operator.judge.windows import to_history_ns
+from faultlab_operator.judge.windows import list_begun_faults
 from faultlab_operator.runs.scenario_spec import RecordedSpec
 
 MAX_REMARKS: Final = 2
@@ -89,7 +88,7 @@ def _find_cause(run: RecordedRun, damaged: Sequence[CheckRecord], story: Story) 
     record = run.record
     if record.load_started_at is None or not run.operations:
         return Blame("")
-    faults = sorted(_list_suspects(run), key=lambda fault: fault.window.start_ns)
+    faults = list(_list_suspects(run))
     damages = _select_datable_damage(damaged)
     cause = (
         assign_blame(damages, faults) if damages else describe_withstood_fault(faults, story.hardest_fault)
@@ -115,16 +114,7 @@ def _list_suspects(run: RecordedRun) -> Iterator[Suspect]:
     """Yields each fault that took effect, with its window and a description of its onset."""
     record = run.record
     drawn = {fault.name for fault in record.drawn_faults}
-    for fault in record.faults:
-        if fault.onset is None:
-            continue
-        start_ns = to_history_ns(record, fault.onset)
-        end_ns = (
-            to_history_ns(record, fault.healed_at)
-            if fault.healed_at
-            else compute_totals(run.operations).end_ns
-        )
-        window = Window(start_ns, max(start_ns, end_ns))
+    for fault, window in list_begun_faults(record, compute_totals(run.operations).end_ns):
         sentences = describe_onset(fault, record, window)
         text = " ".join(sentence.text for sentence in sentences)
         partners = find_other_halves(fault, record.faults)
