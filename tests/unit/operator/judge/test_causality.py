@@ -20,7 +20,7 @@ def _events(stamps: list[Stamp]) -> list[RunEvent]:
 
 
 def _orders(events: list[RunEvent]) -> EventOrders:
-    return EventOrders(lambda: [SystemRun({}, (), (), (), events, ())])
+    return EventOrders([SystemRun({}, (), (), (), events, ())])
 
 
 @pytest.mark.parametrize("seed", range(10))
