@@ -88,7 +88,8 @@ def _measure_idle_time(
     max_wait_ns: int,
     load_stalls: Sequence[Window],
 ) -> Window | None:
-    """Returns a window as long as the side's total idle time in `period`, from the first idle gap on.
+    """Returns the side's idle time in `period` as a window: it starts at the first pause, and its length is
+    the sum of all pauses.
 
     Stalls of the load count as idle. Returns None if the total is short, or if the side got no operations in
     `steady`.

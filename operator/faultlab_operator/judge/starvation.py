@@ -216,7 +216,10 @@ def _iter_overlaps(
 
 
 def _sum_waits_ns(intervals: Sequence[_Interval], window: Window) -> int:
-    """Returns the longest possible wait in the window: all waiting of an interval may have fallen into it."""
+    """Returns an upper bound on the waiting within the window.
+
+    A reading does not say when in its interval the waiting happened, so all of it may lie in the window.
+    """
     overlaps = _iter_overlaps(intervals, [window])
     return sum(
         min(ns, round(min(interval.queued_share, interval.busy_share) * interval.window.length_ns))

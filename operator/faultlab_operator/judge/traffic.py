@@ -24,10 +24,7 @@ MAX_NOTES: Final = 2
 
 
 def is_measured(record: RunRecord, fault: str) -> bool:
-    """Returns whether the run measured which traffic this fault affected.
-
-    Runs of earlier releases did not.
-    """
+    """Returns whether the run measured which traffic this fault affected."""
     return any(traffic.fault == fault and traffic.met != "unmeasured" for traffic in record.traffic)
 
 

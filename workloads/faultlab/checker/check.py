@@ -1,12 +1,15 @@
 """Checks a history: pairs its events, partitions them by key and searches each partition for an order."""
 
+import math
+import re
 import time
 from collections.abc import Collection, Iterable, Sequence
 from itertools import chain, islice
 
-from faultlab.checker.causes import describe_likely_cause
+import msgspec
+
 from faultlab.checker.errors import UnknownModelError
-from faultlab.checker.explain import explain
+from faultlab.checker.explain import explain, format_operation
 from faultlab.checker.models.append import AppendModel
 from faultlab.checker.models.base import Model, MutexModel, RegisterModel
 from faultlab.checker.models.fenced import FencedMutexModel
@@ -59,6 +62,10 @@ _TOO_COARSE = (
     f"on {{}} {_NOT_BY_LINES}, which proves nothing: the times are too coarse, or the clocks too "
     "uncertain, to say which of two processes came first; record nanoseconds of one clock"
 )
+_CAUSE_MAX_CONFIGURATIONS = 2_000
+_CAUSE_TIME_LIMIT_S = 1.0
+_NOT_HELD = re.compile(r"not[-_ ]?(held|(lock[-_ ]?)?owne[rd])", re.IGNORECASE)
+"""Errors by which a lock service refuses a release for certain."""
 
 
 def check(
@@ -181,7 +188,7 @@ def _build_invalid_result(
     message, attempt = explain(model, finding.name, window.operations, from_start=window.from_start)
     if not window.minimal:
         message += "; there was no time to make the window smaller"
-    cause = describe_likely_cause(model, window.operations, operations, from_start=window.from_start)
+    cause = _describe_likely_cause(model, window.operations, operations, from_start=window.from_start)
     if cause is not None:
         message += f"; {cause}"
     originals = {operation.index: operation for operation in operations}
@@ -202,3 +209,53 @@ def _build_invalid_result(
 def _measure_elapsed_ms(started: float) -> float:
     """Returns the milliseconds since `started`, a value of `time.monotonic()`."""
     return round((time.monotonic() - started) * 1000, 3)
+
+
+def _describe_likely_cause(
+    model: Model, window: Sequence[Operation], operations: Sequence[Operation], *, from_start: bool
+) -> str | None:
+    """Describes a failed operation that would make the window linearizable if it had happened; None if none
+    is found.
+
+    A client that records timeouts or lost connections as `fail` gives a wrong history of a sound store.
+    A cas often fails legitimately, so it is a suspect only if the window is a single operation.
+    """
+    keys: set[str | None] = set()
+    for operation in window:
+        keys.update(model.keys(operation))
+    last_end = max((operation.end for operation in window if operation.end is not None), default=math.inf)
+    deadline = time.monotonic() + _CAUSE_TIME_LIMIT_S
+    for suspect in operations:
+        if suspect.outcome != "fail" or suspect.start > last_end or model.is_read_only(suspect):
+            continue
+        if keys.isdisjoint(model.keys(suspect)) or (suspect.f == "cas" and len(window) > 1):
+            continue
+        if time.monotonic() > deadline:
+            return None
+        if _is_plain_refusal(suspect, window):
+            continue
+        as_unknown = msgspec.structs.replace(suspect, outcome="info", end=None, result=None)
+        trial = sorted([*window, as_unknown], key=lambda operation: operation.start)
+        searches = [model.search(trial)] if from_start else model.searches_from_any_state(trial)
+        if any(search.run(_CAUSE_MAX_CONFIGURATIONS, deadline) for search in searches or ()):
+            return (
+                f"likely cause: {format_operation(suspect)} (process {suspect.process}, "
+                f"event {suspect.index}) is "
+                "recorded as fail, which says that it certainly did not happen; write info where it may have"
+            )
+    return None
+
+
+def _is_plain_refusal(suspect: Operation, window: Sequence[Operation]) -> bool:
+    """Returns whether the suspect is a failed lock operation, and nothing suggests that it took effect.
+
+    Any extra release would explain two holders, so only a holder's own release is suspect. An acquire is
+    suspect only if its process went on to release the lock.
+    """
+    if suspect.f not in ("acquire", "release"):
+        return False
+    own_operations = sorted((op for op in window if op.process == suspect.process), key=lambda op: op.index)
+    if suspect.f == "acquire":
+        return [op.f for op in own_operations if op.index > suspect.index][:1] != ["release"]
+    held_lock = [op.f for op in own_operations if op.index < suspect.index][-1:] == ["acquire"]
+    return not held_lock or bool(_NOT_HELD.search(suspect.error or ""))

@@ -2,17 +2,17 @@
 
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 from typing import Final, Literal, NamedTuple
 
 from faultlab.checker.consistency import CONSISTENCY_MODELS, ConsistencyResult, check_consistency
-from faultlab.checker.consistency.steps import describe_operation
+from faultlab.checker.consistency.steps import describe_operation, get_session, is_transaction
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.text import format_count
 from faultlab_operator.judge.checks.outcomes import INCOMPLETE_HISTORY, make_unknown
-from faultlab_operator.judge.checks.sessions import find_non_monotonic_reads, find_reads_missing_own_writes
 from faultlab_operator.judge.linearizability import build_cycle_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.windows import to_history_ns
@@ -25,8 +25,67 @@ _SHARE_OF_TIME = 0.5
 """The share of the remaining time that one model may use. It must leave time for the checks after it."""
 
 
+@dataclass
+class _RequiredState:
+    """What one session must see of one key from now on."""
+
+    version: int | None = None
+    elements: set[str] = field(default_factory=set)
+
+    def is_missed_by(self, read: Operation) -> bool:
+        """Returns whether the read lacks a required element or, if none is required, has an older version."""
+        if self.elements:
+            return not self.elements <= _parse_elements(read.result)
+        return self.version is not None and read.version is not None and read.version < self.version
+
+    def require(self, operation: Operation, *, is_list: bool) -> None:
+        """Makes later reads show what the operation wrote or read: a list's elements, or its version."""
+        if is_list:
+            self.elements |= _parse_elements(operation.value if operation.is_write else operation.result)
+        elif operation.version is not None:
+            self.version = max(operation.version, self.version or 0)
+
+
+def _find_reads_missing_own_writes(operations: Iterable[Operation]) -> list[Operation]:
+    """Returns the reads that lack a write which had been acknowledged to their own session."""
+    return list(_find_violating_reads(operations, of_writes=True))
+
+
+def _find_non_monotonic_reads(operations: Iterable[Operation]) -> list[Operation]:
+    """Returns the reads that lack something that their session had read before."""
+    return list(_find_violating_reads(operations, of_writes=False))
+
+
+def _find_violating_reads(operations: Iterable[Operation], *, of_writes: bool) -> Iterator[Operation]:
+    """Yields the reads that miss their session's earlier writes if `of_writes`, or else its earlier reads."""
+    lists: set[str | None] = set()
+    required_by_session: dict[tuple[int | str, str | None], _RequiredState] = {}
+    for operation in operations:
+        if operation.f == "append":
+            lists.add(operation.key)
+        if operation.outcome != "ok" or is_transaction(operation):
+            continue
+        required = required_by_session.setdefault((get_session(operation), operation.key), _RequiredState())
+        if not operation.is_write and required.is_missed_by(operation):
+            yield operation
+        if operation.is_write == of_writes:
+            required.require(operation, is_list=operation.key in lists)
+
+
+def _parse_elements(value: object) -> set[str]:
+    """Returns the elements of a list, given as a real list or as text with a comma after each."""
+    if value is None:
+        return set()
+    elements = value if isinstance(value, list) else str(value).split(",")
+    return {str(element).removesuffix(",") for element in elements} - {""}
+
+
 class ReadCount(NamedTuple):
-    """How to count the reads that violate a model, although the checker stops at the first."""
+    """How to count the reads that violate a model, although the checker stops at the first.
+
+    Only what a read shows by itself counts, a lower version or a missing element of a list, so the number is
+    a lower bound.
+    """
 
     find: Callable[[Sequence[Operation]], list[Operation]]
     plural: str
@@ -94,7 +153,7 @@ _DECLARED: Final = (
         ModelRule(
             "read missed its client's own write",
             ReadCount(
-                find_reads_missing_own_writes,
+                _find_reads_missing_own_writes,
                 "reads missed their client's own write",
                 "ownWritesMissed",
                 "Reads without the client's own write",
@@ -108,7 +167,7 @@ _DECLARED: Final = (
         ModelRule(
             "read was older than one that its client had made before",
             ReadCount(
-                find_non_monotonic_reads,
+                _find_non_monotonic_reads,
                 "reads were older than one that their client had made before",
                 "ownReadsUndone",
                 "Reads older than the client's earlier one",

@@ -68,7 +68,7 @@ class FigureChecks:
         return replace(record, figures=(*compared.figures, *record.figures))
 
     def build_section(self) -> ReportSection:
-        """Returns a report section with a sentence for each figure checked so far. Two make the headline."""
+        """Returns a report section with a sentence for each figure so far. The first two are its headline."""
         sentences = tuple(dict.fromkeys(self._sentences))
         return ReportSection(
             timed=sentences, headline=tuple(sentence.text for sentence in sorted(sentences[:2]))

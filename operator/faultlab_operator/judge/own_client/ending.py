@@ -161,8 +161,9 @@ def judge_final_state(
 
 
 def _is_provably_lost(write: Operation, state: FinalState, final_reads: FinalReads) -> bool:
-    """Returns whether the write's member answered the final reads, or was not down while a later write was
-    kept.
+    """Returns whether a missing write is lost, and not just out of reach on a member that is down.
+
+    It is lost if its member answered the final reads, or was not down while a later write was kept.
     """
     if write.last_member in state.answering:
         return True

@@ -44,7 +44,7 @@ class BoundResult(NamedTuple):
     """Whether hangs or an outage broke the bound, although the figure itself keeps it."""
 
     def is_offender(self, request: JudgedRequest) -> bool:
-        """Returns whether the request counts against the bound: it failed, or exceeded the limit."""
+        """Returns whether the request counts against the bound, because it failed or exceeded the limit."""
         return (
             request.failed
             if self.limit_ns is None

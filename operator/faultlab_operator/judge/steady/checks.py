@@ -200,7 +200,8 @@ def _explain_unproven(
 
 
 def _describe_idle_users(state: SteadyState, period: Period, tolerated: float | None) -> str:
-    """Describes users whose missing requests might have broken a bound. Empty if they are few.
+    """Describes the users who sent so little that their missing requests might have broken a bound. Empty if
+    there are too few of them to matter.
 
     `client_coverage.py` does this for a store.
     """

@@ -21,7 +21,7 @@ class EndpointCounts(NamedTuple):
 class ServiceEndpoints:
     """The ready endpoints of the load's Service over time.
 
-    Simulations and runs of earlier releases have no record, and then nothing is known.
+    Nothing is known if they were not measured, as in a simulation.
     """
 
     def __init__(self, record: RunRecord) -> None:

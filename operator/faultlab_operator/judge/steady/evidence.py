@@ -145,7 +145,7 @@ class FailureCounter:
         self._latest[request.problem] = request
 
     def describe(self) -> str:
-        """Names every kind: `rejected (the cart is empty) (2), status 503 (1)`."""
+        """Lists the failures by kind: `rejected (the cart is empty) (2), status 503 (1)`."""
         counts: dict[str, int] = {}
         for problem, request in self._latest.items():
             # In a list, the ", then status 200" of a late response would read like another kind.

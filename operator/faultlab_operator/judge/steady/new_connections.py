@@ -51,7 +51,7 @@ class ConnectionAttempt(NamedTuple):
 
 
 class NewConnections:
-    """The probe's attempts and the Service's endpoints. Runs of earlier releases have neither."""
+    """The probe's attempts and the Service's endpoints. Both are empty if not measured."""
 
     def __init__(self, run: RecordedRun) -> None:
         self.endpoints = ServiceEndpoints(run.record)

@@ -4,6 +4,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
 from faultlab.text import format_count, join_names
@@ -12,7 +14,7 @@ from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.context import CheckContext
 from faultlab_operator.judge.checks.outcomes import make_unknown
-from faultlab_operator.judge.starved_probes import OUT_OF_MEMORY, drop_starved_probes, was_stopped
+from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.judge.steady.bounds import BROKEN_BEFORE
 from faultlab_operator.judge.steady.catalog import READY_ENDPOINTS, RESTARTS
 from faultlab_operator.judge.steady.endpoints import ServiceEndpoints
@@ -28,6 +30,11 @@ MAX_UNRECORDED_NS: Final = 3 * NS_PER_S
 """How much of a period may go unrecorded. The last reading always comes a little before its end."""
 AFTERMATH_NS: Final = 10 * NS_PER_S
 """A paused container gets the kubelet's SIGTERM only at the heal, and ends some time later."""
+PROBING_NS: Final = 5 * NS_PER_S
+"""The time before a restart or a loss of readiness in which the probes are taken to have failed."""
+MIN_PROBE_DELAY_NS: Final = 3 * NS_PER_S
+"""The delay that can fail a probe: by default, three timeouts of one second in a row."""
+OUT_OF_MEMORY: Final = "OOMKilled"
 
 
 def check_pods(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -44,7 +51,7 @@ def check_pods(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     check = decide(entry, record, period.windows, when)
     if check.result != "fail":
         return check
-    unstarved = drop_starved_probes(record, findings.starvation)
+    unstarved = _drop_starved_probes(record, findings.starvation)
     if decide(entry, unstarved, period.windows, when).result != "fail":
         return findings.starvation.excuse(check, period.windows, when)
     if timeline.is_disturbed and entry.during not in BASELINE_PERIODS:
@@ -130,7 +137,7 @@ def _was_kept_down(restart: Restart, time_ns: int, record: RunRecord) -> bool:
         is_target = restart.pod in (fault.pods or ())
         is_same = fault.containers.get(restart.pod, restart.container) == restart.container
         end_ns = to_history_ns(record, fault.healed_at)
-        if was_stopped(restart):
+        if _was_stopped(restart):
             end_ns += AFTERMATH_NS
         if is_target and is_same and to_history_ns(record, fault.onset) <= time_ns < end_ns:
             return True
@@ -152,6 +159,40 @@ def _describe_exit(restart: Restart) -> str:
     """Returns why the container ended, as a suffix in parentheses, or an empty string if unknown."""
     if restart.reason == OUT_OF_MEMORY:
         return " (out of memory)"
-    if restart.has_liveness_probe and was_stopped(restart):
+    if restart.has_liveness_probe and _was_stopped(restart):
         return f" (exit code {restart.exit_code}, perhaps stopped by its liveness probe)"
     return "" if restart.exit_code is None else f" (exit code {restart.exit_code})"
+
+
+def _was_stopped(restart: Restart) -> bool:
+    """Returns whether the container's exit looks as if the kubelet stopped it."""
+    return restart.exit_code in (0, 137, 143) and restart.reason != OUT_OF_MEMORY
+
+
+def _drop_starved_probes(record: RunRecord, starvation: Starvation) -> RunRecord:
+    """Returns the record without the restarts and losses of readiness that starvation explains."""
+    if record.load_started_at is None:
+        return record
+    zero_ns = parse_wall_ns(record.load_started_at)
+
+    def was_starved(pod: str, wall_time_ns: int) -> bool:
+        window = Window(wall_time_ns - zero_ns - PROBING_NS, wall_time_ns - zero_ns)
+        return starvation.pod_delay_ns([pod], window) >= MIN_PROBE_DELAY_NS
+
+    if record.restarts is not None:
+        restarts: list[Restart] = []
+        for restart in record.restarts.restarts:
+            failed_probe = restart.has_liveness_probe and _was_stopped(restart)
+            if not (failed_probe and was_starved(restart.pod, restart.time_ns)):
+                restarts.append(restart)
+        record = replace(record, restarts=replace(record.restarts, restarts=tuple(restarts)))
+    if record.endpoints is not None:
+        changes = []
+        starved = set[str]()
+        for change in record.endpoints.changes:
+            starved.difference_update(change.joined)
+            starved.update(pod for pod in change.left if was_starved(pod, change.time_ns))
+            ready = None if change.ready is None else change.ready + len(starved)
+            changes.append(replace(change, ready=ready))
+        record = replace(record, endpoints=replace(record.endpoints, changes=tuple(changes)))
+    return record

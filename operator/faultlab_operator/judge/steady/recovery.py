@@ -185,7 +185,7 @@ def select_recovery_requests(requests: RequestClassifier, period: Period) -> Ite
 
 
 def measure_recovery(requests: RequestClassifier, period: Period, baseline: Baseline) -> Recovery:
-    """Returns how long after a heal the last failures, slowness or low throughput ended, and which it was.
+    """Returns the last symptom after a heal (failures, slowness or low throughput), and when it ended.
 
     `period` lasts from the heal to the next fault or the load's end.
     """

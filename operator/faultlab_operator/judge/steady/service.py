@@ -7,28 +7,29 @@ import dataclasses
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import chain, filterfalse
+from math import sqrt
 from typing import Final
 
 from msgspec.structs import replace
 
 from faultlab.contract.run import CheckRecord
-from faultlab.contract.users import TASK
-from faultlab.text import join_names
+from faultlab.contract.users import TASK, UNCLASSIFIED
+from faultlab.text import format_count, join_names
 from faultlab_operator.common.formatting import format_history_time, format_times
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.figures.catalog import Unmeasurable
-from faultlab_operator.judge.steady.affinity import find_affinity_doubts
 from faultlab_operator.judge.steady.catalog import RECOVERED, resolve_check_name
 from faultlab_operator.judge.steady.checks import check_steady_state, make_undecided
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
-from faultlab_operator.judge.steady.periods import BASELINE_PERIODS, describe_period
-from faultlab_operator.judge.steady.requests import MAX_NAMED
+from faultlab_operator.judge.steady.periods import BASELINE_PERIODS, Period, Timeline, describe_period
+from faultlab_operator.judge.steady.requests import MAX_NAMED, RequestClassifier, make_printable
 from faultlab_operator.judge.steady.stalls import find_abandoned_endpoints, is_deserted
 from faultlab_operator.judge.steady.state import SteadyState
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.timeouts import TOO_LATE, find_timeout_doubts
-from faultlab_operator.judge.steady.unclassified import describe_uncounted_errors
+from faultlab_operator.judge.traffic import is_measured
+from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
 MIN_FAILURES_NEVER_SERVED: Final = 3
@@ -86,7 +87,7 @@ def _describe_unclassified(state: SteadyState, entry: ExpectEntry) -> str:
         return ""
     requests = state.select_endpoint(entry.endpoint).requests
     for period in [timeline.get_period(entry.during)] if entry.during else timeline.list_recovery_periods():
-        if clause := describe_uncounted_errors(requests, timeline, period):
+        if clause := _describe_uncounted_errors(requests, timeline, period):
             strict = state.reclassify(dataclasses.replace(state.requests, counts_unclassified=True))
             return "" if check_service(strict, entry).result == "pass" else clause
     return ""
@@ -104,7 +105,7 @@ def find_service_doubts(state: SteadyState) -> list[Reason]:
     ]
     if not state.timeline.is_disturbed:
         return reasons
-    reasons += find_affinity_doubts(state.record)
+    reasons += _find_affinity_doubts(state.record)
     # The other pods may have served every request, and only more time would show whether it comes back.
     for crash in state.record.crashes[:MAX_ROWS]:
         pod = crash.pod
@@ -221,3 +222,60 @@ def _expects_lasting_damage(state: SteadyState) -> bool:
     """Returns whether the scenario expects an anomaly in the recovery or in the time after the faults."""
     expected = (entry for entry in state.record.scenario_spec.expect if entry.anomaly)
     return any(resolve_check_name(entry) == RECOVERED or entry.during == "after" for entry in expected)
+
+
+def _find_affinity_doubts(record: RunRecord) -> list[Reason]:
+    """Returns a reason for each fault that hit only some pods behind a Service with session affinity.
+
+    The Service may have sent the whole load to another pod. This applies only if the pods' traffic was not
+    measured.
+    """
+    # A removed pod is no member at the end, but its workload still has one there.
+    workloads = {record.workloads[member] for member in record.sticky if member in record.workloads}
+    service_pods = {
+        *record.sticky,
+        *(pod for pod, workload in record.workloads.items() if workload in workloads),
+    }
+    partial = [
+        fault
+        for fault in record.faults
+        if 0 < len(service_pods.intersection(fault.pods or ())) < len(record.sticky)
+        and not is_measured(record, fault.name)
+    ]
+    return [doubts.SESSION_AFFINITY.make_reason(fault=fault.name) for fault in partial]
+
+
+def _describe_uncounted_errors(requests: RequestClassifier, timeline: Timeline, period: Period) -> str:
+    """Describes the period's unclassified errors that did not count as failures. Raises Unmeasurable.
+
+    Returns an empty string if there were none, or no more than before the fault, which makes them usual.
+
+    Such errors count as `rejected`. A scenario that leaves that kind out may still mean them: one may be a
+    client's own word for a timeout.
+    """
+    count, total, first_error = _count_uncounted_errors(requests, period)
+    if not count:
+        return ""
+    if period.windows[0].start_ns >= timeline.onset_ns:
+        count_before, total_before, _ = _count_uncounted_errors(requests, timeline.get_period("before"))
+        usual = total * count_before / max(total_before, 1)
+        if count <= usual + 3 * sqrt(usual):
+            return ""
+    return (
+        f"{format_count(count, 'request')} ended with an error that the lab cannot classify, such as "
+        f'"{make_printable(first_error)}", and the bound may not hold if they count. To count them, add '
+        "`rejected` to `failures`. To leave them out, let the Locust file report them as an AssertionError"
+    )
+
+
+def _count_uncounted_errors(requests: RequestClassifier, period: Period) -> tuple[int, int, str]:
+    """Returns the number of uncounted errors, the number of all requests, and the first such error."""
+    count = 0
+    total = 0
+    first_error = ""
+    for request in requests.select(period):
+        total += 1
+        if request.is_uncounted_error:
+            count += 1
+            first_error = first_error or (request.operation.error or "").removeprefix(UNCLASSIFIED)
+    return count, total, first_error

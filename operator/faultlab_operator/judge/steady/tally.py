@@ -56,7 +56,9 @@ class RequestTimes:
                     yield hanging
 
     def _measure_hanging(self, gap: Window) -> HangingGap:
-        """Measures for how long within the gap any request hung, until when, and how many requests did."""
+        """Returns the total time within the gap in which any request hung, the end of the last hang, and the
+        number of hanging requests.
+        """
         total_ns = 0
         counted_to = gap.start_ns
         requests = 0
@@ -123,7 +125,10 @@ class Tally:
         return name if name in self.sent or len(self.sent) < MAX_ENDPOINTS else OTHERS
 
     def may_contain(self, name: str) -> bool:
-        """Returns whether this endpoint or route got a request in the period, or may have."""
+        """Returns whether this endpoint or route got a request in the period.
+
+        Also true if there were too many endpoints to list them all.
+        """
         return name in self.endpoints or name in self.sent or OTHERS in self.sent
 
     def _iter_request_times(self, request: JudgedRequest, endpoint: str) -> Iterator[RequestTimes]:

@@ -20,7 +20,7 @@ from faultlab_operator.judge.windows import find_load_end, to_history_ns
 
 
 class LoadUsers:
-    """What a service's load reported about its users. Histories of earlier releases have no such report."""
+    """What a service's load reported about its users. The report is empty if not measured."""
 
     def __init__(self, run: RecordedRun, timeline: Timeline, changes: Sequence[LoadChange]) -> None:
         self._record = run.record
@@ -225,7 +225,7 @@ class LoadUsers:
         )
 
     def get_judged_until_ns(self) -> int:
-        """Returns the end of the last period that an expectation is about, or 0 if that is before faults."""
+        """Returns the time up to which the expectations judge the load, or 0 in a run without faults."""
         if self.expects_after_faults:
             return self._timeline.end_ns
         timeline = self._timeline

@@ -1,11 +1,13 @@
 """Sentences about what a fault did, to whom and when."""
 
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
+from faultlab.contract.replacement import RemovedPod, Replacement, SuccessorPod
 from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
+from faultlab.text import join_names, pluralize
 from faultlab_operator.common.formatting import (
     describe_failpoint,
     format_duration,
@@ -17,7 +19,7 @@ from faultlab_operator.common.formatting import (
 from faultlab_operator.common.workloads import MAX_NAMED, summarize_pods
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.reachability import compute_reachability, find_system_hit_by
-from faultlab_operator.judge.story.replacement import describe_removal, describe_succession
+from faultlab_operator.judge.replaced_pods import describe_unready, never_recovered
 from faultlab_operator.judge.story.topology import describe_links, describe_partition
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
@@ -30,14 +32,14 @@ def describe_fault(fault: FaultRecord, record: RunRecord, window: Window) -> lis
     measured = Sentence(window.end_ns, f"Measured during the fault: {fault.measured}.")
     sentences = describe_onset(fault, record, window)
     if fault.replacement is not None:
-        return [*sentences, *describe_succession(fault, fault.replacement, record, window)]
+        return [*sentences, *_describe_succession(fault, fault.replacement, record, window)]
     return sentences + ([measured] if fault.measured else [])
 
 
 def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> list[Sentence]:
     """Describes a fault's start in one sentence, or in one for each time at which a pause or a kill hit."""
     if fault.replacement is not None:
-        clause = describe_removal(fault, fault.replacement, record, window)
+        clause = _describe_removal(fault, fault.replacement, record, window)
         return [Sentence(window.start_ns, f"At {format_history_time(window.start_ns)} {clause}.")]
     if fault.action and fault.onsets:
         return list(_describe_process_fault(fault, record, window.end_ns))
@@ -146,3 +148,74 @@ def _format_length(fault: FaultRecord, window: Window) -> str:
     if fault.gaps:
         length += f", on and off (lifted {format_times(fault.gaps[-1].number)})"
     return f"for {length}{'' if fault.observed_at else ' (no probe confirmed it)'}"
+
+
+def _describe_removal(fault: FaultRecord, replacement: Replacement, record: RunRecord, window: Window) -> str:
+    """Describes in a clause the fault's rollout, eviction or deletion of pods, and how long it lasted."""
+    length = format_duration(window.length_ns) if fault.healed_at else "the rest of the run"
+    removed = replacement.removed
+    if fault.action == "restart":
+        pods: list[RemovedPod | SuccessorPod] = [*removed, *replacement.successors]
+        workloads = {pod.workload for pod in pods} | {unready.workload for unready in replacement.unready}
+        clause = (
+            f"a rollout of {join_names(sorted(workloads))} began" if workloads else "a rollout was requested"
+        )
+    elif fault.action == "evict" and (
+        chosen := {*(pod.name for pod in removed), *_get_refused_pods(replacement)}
+    ):
+        workloads_by_pod = record.workloads | {pod.name: pod.workload for pod in removed}
+        clause = f"the eviction of {summarize_pods(sorted(chosen), workloads_by_pod)} was requested"
+        if not removed:
+            clause += f", and {_format_budgets(replacement)} refused it"
+    elif removed:
+        grace = fault.spec.get("gracePeriod")
+        clause = f"{_format_pods_were(removed)} deleted" + (
+            f" with a grace period of {grace}" if grace else ""
+        )
+    else:
+        clause = "a fault began, but removed no pod"
+    return f"{clause}; the fault lasted for {length}"
+
+
+def _describe_succession(
+    fault: FaultRecord, replacement: Replacement, record: RunRecord, window: Window
+) -> Iterator[Sentence]:
+    """Yields sentences on when the old pods were gone, and when their successors were Ready.
+
+    Refused evictions and workloads that never recovered get a sentence too.
+    """
+    if replacement.refused and replacement.removed:
+        was_only_delayed = {pod.name for pod in replacement.removed}.issuperset(
+            _get_refused_pods(replacement)
+        )
+        time_ns = min(to_history_ns(record, refusal.refused_at) for refusal in replacement.refused)
+        action = "delayed an eviction" if was_only_delayed else "refused an eviction to the end"
+        yield Sentence(max(time_ns, window.start_ns), f"T{_format_budgets(replacement)[1:]} {action}.")
+    if gone := {pod: to_history_ns(record, pod.gone_at) for pod in replacement.removed if pod.gone_at}:
+        time_ns = max(gone.values())
+        yield Sentence(time_ns, f"By {format_history_time(time_ns)}, {_format_pods_were(list(gone))} gone.")
+    if ready := {pod: to_history_ns(record, pod.ready_at) for pod in replacement.successors if pod.ready_at}:
+        time_ns = max(ready.values())
+        role = pluralize(len(ready), "a successor", "successors")
+        yield Sentence(
+            time_ns, f"By {format_history_time(time_ns)}, {_format_pods_were(list(ready))} Ready as {role}."
+        )
+    if never_recovered(record, fault):
+        yield Sentence(window.end_ns, f"T{describe_unready(replacement.unready)[1:]}.")
+
+
+def _format_pods_were(pods: Sequence[RemovedPod | SuccessorPod]) -> str:
+    """Returns the pods' names followed by "was" or "were"."""
+    workloads = {pod.name: pod.workload for pod in pods}
+    return f"{summarize_pods(sorted(workloads), workloads)} {pluralize(len(workloads), 'was', 'were')}"
+
+
+def _get_refused_pods(replacement: Replacement) -> set[str]:
+    """Returns the names of the pods whose eviction was refused."""
+    return {refusal.name for refusal in replacement.refused}
+
+
+def _format_budgets(replacement: Replacement) -> str:
+    """Returns a phrase that names the PodDisruptionBudgets that refused an eviction."""
+    budgets = sorted({refusal.budget for refusal in replacement.refused})
+    return f"the {pluralize(len(budgets), 'PodDisruptionBudget')} {join_names(budgets)}"

@@ -206,7 +206,7 @@ def _build_chapters(
 def _make_narrator(
     run: RecordedRun, fault: FaultRecord, active: Sequence[FaultRecord], window: Window, next_ns: int
 ) -> LeadershipNarrator:
-    """Returns an object that describes in sentences who led the system that the fault hit.
+    """Returns the narrator for the leadership of the system that the fault hit.
 
     The description covers the time from the fault's start to `next_ns`, when the next fault begins or the run
     ends.

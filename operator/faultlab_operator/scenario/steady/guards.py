@@ -23,7 +23,7 @@ MIN_MEASURED_S: Final = 2.5
 MIN_ERRORS: Final = 3
 """At a few requests a second, one or two errors are a large share."""
 START_UP_SHARE: Final = 1.3
-"""The load's first second is not judged, and an older load does not say how many requests it had."""
+"""The margin on the number of requests, because those of the load's first second are not judged."""
 SILENT_START_S: Final = 30.0
 """How long after the load's setup the first response is due, unless a request's timeout is longer."""
 

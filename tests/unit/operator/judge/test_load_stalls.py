@@ -7,7 +7,7 @@ import pytest
 
 from faultlab.contract.load import Blocker, LoadChange
 from faultlab.history.events import Event
-from faultlab_operator.judge.load_stalls import explain_stalls
+from faultlab_operator.judge.validity import explain_stalls
 
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.judge.sample import S
