@@ -2,20 +2,20 @@
 
 import argparse
 import asyncio
+import gc
 import logging
 import os
 import resource
 import signal
 import sys
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.namespaces import read_host_inodes
-from faultlab_chaos.agent.startup import fast_imports
 from faultlab_chaos.contract.signing import Verifier
 from faultlab_chaos.contract.wire import AGENT_PORT
 from faultlab_chaos.errors import KeyFileError
@@ -233,3 +233,18 @@ def split_listen(listen: str) -> tuple[str, int]:
 
 if __name__ == "__main__":
     sys.exit(main())
+
+
+@contextmanager
+def fast_imports() -> Iterator[None]:
+    """Pauses the garbage collector within the block, because imports leave little garbage to collect.
+
+    After a crash, the agent must serve again within the 2 to 3 s that its leases have left, and nearly all of
+    its start is spent on imports.
+    """
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()

@@ -1,6 +1,13 @@
-"""Opens the sockets on which probes and test traffic arrive."""
+"""Sockets and addresses of both IP families."""
 
 import socket
+
+
+def get_family(address: str) -> socket.AddressFamily:
+    """Returns an IP address's family. Raises OSError for anything else, so that no name is ever looked up."""
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    socket.inet_pton(family, address)
+    return family
 
 
 def open_bound_socket(kind: socket.SocketKind) -> socket.socket:

@@ -20,7 +20,13 @@ from faultlab_chaos.agent.cgroups import Membership, parse_membership
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.errors import ContainerNotFound, NamespaceRefused
-from faultlab_chaos.tracing.processes import STAT_START_TICKS, STAT_STATE, read_stat
+from faultlab_chaos.tracing.processes import (
+    STAT_START_TICKS,
+    STAT_STATE,
+    list_processes,
+    read_network_inode,
+    read_stat,
+)
 
 MAX_CONTAINERS: Final = 1024
 """The maximum length of a listing of containers. No node runs this many (kubelet's default is 110 pods)."""
@@ -106,7 +112,7 @@ class ContainerFinder:
     def _refuse_if_protected(self, container: Container) -> Container | ContainerNotFound:
         """Returns the container, or an error if it is in a protected network namespace."""
         with suppress(OSError):  # It has just ended, which its injector will notice.
-            if (self._proc / str(container.pid) / "ns" / "net").stat().st_ino in self._protected:
+            if read_network_inode(container.pid, self._proc) in self._protected:
                 return ContainerNotFound(
                     f"container {container.container_id} is in the node's own network (hostNetwork), like "
                     "the control plane and this agent; select pods with a network of their own"
@@ -197,7 +203,7 @@ class ContainerFinder:
         A pod's namespace outlives a restarted container. The pod's sandbox keeps it alive or, under CRI-O,
         which has no process there, a file does.
         """
-        process_paths = (self._proc / str(pid) / "ns" / "net" for pid in self._iter_pids())
+        process_paths = (self._proc / str(pid) / "ns" / "net" for pid in list_processes(self._proc))
         for path in itertools.chain(process_paths, self._iter_bound_namespaces()):
             try:
                 if path.stat().st_ino != inode:
@@ -283,7 +289,7 @@ class ContainerFinder:
 
     def _iter_container_processes(self) -> Iterator[tuple[int, int, Membership]]:
         """Yields the pid, start time in ticks, and membership of every process in a container or a pod."""
-        for pid in self._iter_pids():
+        for pid in list_processes(self._proc):
             try:
                 member = parse_membership((self._proc / str(pid) / "cgroup").read_text())
             except OSError:
@@ -295,15 +301,9 @@ class ContainerFinder:
     def _is_in_node_network(self, pid: int) -> bool:
         """Returns whether the process shares the network namespace of PID 1; False if unreadable."""
         try:
-            return os.path.samefile(self._proc / str(pid) / "ns" / "net", self._proc / "1" / "ns" / "net")
+            return read_network_inode(pid, self._proc) == read_network_inode(1, self._proc)
         except OSError:
             return False
-
-    def _iter_pids(self) -> Iterator[int]:
-        """Yields the ID of every process that is listed in /proc."""
-        for path in self._proc.iterdir():
-            if path.name.isdecimal():
-                yield int(path.name)
 
     def _read_start_ticks(self, pid: int) -> int | None:
         """Returns when a process started, in clock ticks since boot.

@@ -7,7 +7,7 @@ from typing import Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu, RunQueue
-from faultlab_chaos.tracing.processes import read_process_tree, read_stat
+from faultlab_chaos.tracing.processes import list_processes, read_network_inode, read_process_tree, read_stat
 
 _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 
@@ -21,16 +21,16 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
     for pod, container in finder.find(request.pods).items():
         if isinstance(container, Container):
             with suppress(OSError):
-                pod_of_network[_read_netns_inode(proc, container.pid)] = pod.name
+                pod_of_network[read_network_inode(container.pid, proc)] = pod.name
     pods_s = dict.fromkeys(pod_of_network.values(), 0.0)
     pids: dict[str, list[int]] = {pod_name: [] for pod_name in pods_s}
     agent_s = 0.0
     agent_pids = read_process_tree(os.getpid())
-    for pid in (int(name) for name in os.listdir(proc) if name.isdigit()):
+    for pid in list_processes(proc):
         with suppress(OSError):  # It has just ended.
             if pid in agent_pids:
                 agent_s += _read_cpu_time_s(proc, pid)
-            elif (pod_name := pod_of_network.get(_read_netns_inode(proc, pid))) is not None:
+            elif (pod_name := pod_of_network.get(read_network_inode(pid, proc))) is not None:
                 pods_s[pod_name] += _read_cpu_time_s(proc, pid)
                 pids[pod_name].append(pid)
     stat = {name: values for name, *values in map(str.split, (proc / "stat").read_text().splitlines())}
@@ -47,11 +47,6 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
         pods_s=pods_s,
         run_queues={pod_name: _read_run_queue(proc, pod_pids) for pod_name, pod_pids in pids.items()},
     )
-
-
-def _read_netns_inode(proc: Path, pid: int) -> int:
-    """Returns the inode number that identifies the process's network namespace. Raises OSError."""
-    return os.stat(f"{proc}/{pid}/ns/net").st_ino
 
 
 def _read_cpu_time_s(proc: Path, pid: int) -> float:

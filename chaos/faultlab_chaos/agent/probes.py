@@ -38,7 +38,7 @@ from faultlab_chaos.contract.wire import (
     SentProbes,
 )
 from faultlab_chaos.errors import ChaosError, ContainerNotFound
-from faultlab_chaos.sockets import open_bound_socket
+from faultlab_chaos.sockets import get_family, open_bound_socket
 
 _MAGIC: Final = b"faultlab-probe "
 """Distinguishes nonces from stray packets on this port."""
@@ -219,9 +219,8 @@ def _send_all(datagrams: list[ProbeDatagram]) -> dict[str, str]:
     senders: dict[socket.AddressFamily, socket.socket] = {}
     with ExitStack() as stack:
         for datagram in datagrams:
-            family = socket.AF_INET6 if ":" in datagram.address else socket.AF_INET
             try:
-                socket.inet_pton(family, datagram.address)  # Else a name would be looked up.
+                family = get_family(datagram.address)
                 if family not in senders:
                     sender = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
                     senders[family] = stack.enter_context(sender)

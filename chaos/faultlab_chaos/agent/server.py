@@ -10,6 +10,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final, TypeVar
 
 import msgspec
@@ -105,37 +106,37 @@ class Agent:
         app.router.add_put("/v1/injections", self._put_injections)
         app.router.add_get("/v1/injections", self._get_injections)
         app.router.add_get("/v1/leftovers", self._get_leftovers)
-        app.router.add_post("/v1/probes/open", self._open_probes)
-        app.router.add_post("/v1/probes/send", self._send_probes)
-        app.router.add_post("/v1/probes/collect", self._collect_probes)
-        app.router.add_post("/v1/observe", _make_handler(Observe, self._observe))
-        app.router.add_post("/v1/cpu", _make_handler(ReadCpu, self._read_cpu))
-        app.router.add_post("/v1/usage", _make_handler(ReadUsage, self._read_usage))
-        app.router.add_post("/v1/worker", _make_handler(PodRef, self._find_worker))
-        app.router.add_post("/v1/meter", _make_handler(ReadMeters, self._read_meters))
-        app.router.add_post("/v1/counters", _make_handler(ReadCounters, self._read_counters))
-        app.router.add_post("/v1/traffic/open", _make_handler(traffic.OpenReceivers, self._traffic.open))
-        app.router.add_post("/v1/traffic/send", _make_handler(traffic.SendTrains, self._traffic.send))
-        app.router.add_post("/v1/traffic/connect", _make_handler(traffic.Connect, self._traffic.connect))
-        app.router.add_post(
-            "/v1/traffic/handshake", _make_handler(traffic.Handshake, self._traffic.handshake)
-        )
-        app.router.add_post(
-            "/v1/traffic/ask", _make_handler(traffic.Ask, self._traffic.find_responding_ports)
-        )
-        app.router.add_post(
-            "/v1/traffic/collect", _make_handler(traffic.CollectTrains, self._traffic.collect)
-        )
-        app.router.add_post("/v1/traffic/resolve", _make_handler(traffic.Resolve, self._traffic.resolve))
-        app.router.add_post("/v1/traffic/lookup", _make_handler(traffic.LookUp, self._traffic.look_up))
-        app.router.add_post(
-            "/v1/traffic/detours", _make_handler(traffic.FindDetours, self._traffic.find_detours)
-        )
-        app.router.add_post("/v1/traffic/fetch", _make_handler(traffic.Fetch, self._traffic.fetch))
-        app.router.add_post(
-            "/v1/traffic/connections", _make_handler(traffic.WatchConnections, self._traffic.watch)
-        )
         app.router.add_get("/v1/capabilities", self._get_capabilities)
+        finder = self._finder
+        app.add_routes(
+            [
+                _post("/v1/probes/open", OpenProbes, self._probes.open),
+                _post("/v1/probes/send", SendProbes, self._probes.send),
+                _post("/v1/probes/collect", CollectProbes, self._probes.collect),
+                _post("/v1/observe", Observe, _in_thread(partial(observe, finder))),
+                _post("/v1/cpu", ReadCpu, _in_thread(partial(read_cpu, finder))),
+                # Reading a container that leaks threads is slow, and must not use up the shared thread pool.
+                _post("/v1/usage", ReadUsage, _in_thread(partial(read_usage, finder), self._usage_thread)),
+                _post("/v1/worker", PodRef, _in_thread(partial(find_worker, finder))),
+                _post("/v1/meter", ReadMeters, _in_thread(self._meters.read)),
+                _post(
+                    "/v1/counters",
+                    ReadCounters,
+                    _in_thread(lambda request: self._manager.counters(request.id), self._injection_thread),
+                ),
+                _post("/v1/traffic/open", traffic.OpenReceivers, self._traffic.open),
+                _post("/v1/traffic/send", traffic.SendTrains, self._traffic.send),
+                _post("/v1/traffic/connect", traffic.Connect, self._traffic.connect),
+                _post("/v1/traffic/handshake", traffic.Handshake, self._traffic.handshake),
+                _post("/v1/traffic/ask", traffic.Ask, self._traffic.find_responding_ports),
+                _post("/v1/traffic/collect", traffic.CollectTrains, self._traffic.collect),
+                _post("/v1/traffic/resolve", traffic.Resolve, self._traffic.resolve),
+                _post("/v1/traffic/lookup", traffic.LookUp, self._traffic.look_up),
+                _post("/v1/traffic/detours", traffic.FindDetours, self._traffic.find_detours),
+                _post("/v1/traffic/fetch", traffic.Fetch, self._traffic.fetch),
+                _post("/v1/traffic/connections", traffic.WatchConnections, self._traffic.watch),
+            ]
+        )
         app.cleanup_ctx.append(self._lifespan)
         return app
 
@@ -266,43 +267,6 @@ class Agent:
         """Responds with what the injectors find left behind on this node."""
         return _make_json_response(await self._run_in_injection_thread(self._manager.leftovers))
 
-    async def _open_probes(self, request: web.Request) -> web.Response:
-        """Opens a probe socket in each requested pod, and responds with the result."""
-        return _make_json_response(await self._probes.open(await _decode_body(request, OpenProbes)))
-
-    async def _send_probes(self, request: web.Request) -> web.Response:
-        """Sends the requested probe datagrams from their source pods, and responds with the result."""
-        return _make_json_response(await self._probes.send(await _decode_body(request, SendProbes)))
-
-    async def _collect_probes(self, request: web.Request) -> web.Response:
-        """Responds with the nonces that the requested probe sockets have received."""
-        return _make_json_response(await self._probes.collect(await _decode_body(request, CollectProbes)))
-
-    async def _observe(self, request: Observe) -> msgspec.Struct:
-        """Measures the requested containers in a worker thread, independently of the injectors."""
-        return await asyncio.to_thread(observe, self._finder, request)
-
-    async def _read_cpu(self, request: ReadCpu) -> msgspec.Struct:
-        """Returns the machine's CPU counters and the requested pods' CPU time, read in a worker thread."""
-        return await asyncio.to_thread(read_cpu, self._finder, request)
-
-    async def _read_usage(self, request: ReadUsage) -> msgspec.Struct:
-        """Returns the resource usage of the requested containers, read in a dedicated thread."""
-        # Reading a container that leaks threads is slow, and must not use up the shared thread pool.
-        return await asyncio.wrap_future(self._usage_thread.submit(read_usage, self._finder, request))
-
-    async def _find_worker(self, pod: PodRef) -> msgspec.Struct:
-        """Returns the container's busiest worker process, found in a worker thread."""
-        return await asyncio.to_thread(find_worker, self._finder, pod)
-
-    async def _read_meters(self, request: ReadMeters) -> msgspec.Struct:
-        """Returns the traffic readings of the requested pods' meters, read in a worker thread."""
-        return await asyncio.to_thread(self._meters.read, request)
-
-    async def _read_counters(self, request: ReadCounters) -> msgspec.Struct:
-        """Returns the packet counters of the requested injection, read in the injection thread."""
-        return await self._run_in_injection_thread(lambda: self._manager.counters(request.id))
-
     async def _get_capabilities(self, _request: web.Request) -> web.Response:
         """Responds with the results of the node's capability checks, starting the checks if necessary."""
         return _make_json_response(await asyncio.shield(self._start_capability_checks()))
@@ -312,18 +276,20 @@ class Agent:
         return await asyncio.get_running_loop().run_in_executor(self._injection_thread, work)
 
 
-def _make_handler(kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]) -> Handler:
-    """Returns a handler that decodes the body as `kind`, calls `serve`, and responds with its result."""
+def _post(path: str, kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]) -> web.RouteDef:
+    """Returns a route that decodes the JSON body as `kind`, calls `serve`, and responds with its result."""
 
     async def handle(request: web.Request) -> web.Response:
-        return _make_json_response(await serve(await _decode_body(request, kind)))
+        return _make_json_response(await serve(msgspec.json.decode(await request.read(), type=kind)))
 
-    return handle
+    return web.post(path, handle)
 
 
-async def _decode_body(request: web.Request, kind: type[T]) -> T:
-    """Decodes the request's JSON body as `kind`. Raises msgspec.DecodeError if the body is invalid."""
-    return msgspec.json.decode(await request.read(), type=kind)
+def _in_thread(
+    work: Callable[[T], msgspec.Struct], pool: ThreadPoolExecutor | None = None
+) -> Callable[[T], Awaitable[msgspec.Struct]]:
+    """Returns a function that runs the blocking `work` in `pool`, or else in the shared thread pool."""
+    return lambda request: asyncio.get_running_loop().run_in_executor(pool, work, request)
 
 
 def _decode_injections(body: bytes) -> tuple[WantedInjections, dict[str, str]]:

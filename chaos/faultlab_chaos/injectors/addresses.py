@@ -3,6 +3,8 @@
 import socket
 from ipaddress import IPv6Address, ip_address
 
+from faultlab_chaos.sockets import get_family
+
 
 def explain_protection(source: str, *, is_service: bool = False) -> str:
     """Returns why no fault may touch packets from this address, or an empty string if a fault may.
@@ -30,9 +32,8 @@ def explain_protection(source: str, *, is_service: bool = False) -> str:
 
 def _is_own_address(address: str) -> bool:
     """Returns whether the address belongs to this node, according to the routing table. Sends no packet."""
-    family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
-        with socket.socket(family, socket.SOCK_DGRAM) as probe_socket:
+        with socket.socket(get_family(address), socket.SOCK_DGRAM) as probe_socket:
             probe_socket.connect((address, 9))
             return ip_address(probe_socket.getsockname()[0]) == ip_address(address)
     except OSError:

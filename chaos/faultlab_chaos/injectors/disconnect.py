@@ -13,6 +13,7 @@ from contextlib import ExitStack, suppress
 from typing import NamedTuple
 
 from faultlab_chaos import linux_calls
+from faultlab_chaos.tracing.processes import list_processes, map_sockets, read_network_inode
 
 
 class Descriptor(NamedTuple):
@@ -25,15 +26,13 @@ class Descriptor(NamedTuple):
 
 def find_descriptors(inodes: Collection[int], network_inode: int) -> dict[int, Descriptor]:
     """Returns a descriptor for each of the sockets that a visible process has open, by the socket's inode."""
-    inode_by_link = {f"socket:[{inode}]": inode for inode in inodes}
     found: dict[int, Descriptor] = {}
-    if not inode_by_link:
+    if not inodes:
         return found
     for pid in _list_processes(network_inode):
-        for number, target in _list_descriptors(pid):
-            if inode := inode_by_link.get(target):
-                found[inode] = Descriptor(pid, number, inode)
-        if len(found) == len(inode_by_link):
+        sockets = map_sockets(pid)
+        found |= {inode: Descriptor(pid, sockets[inode], inode) for inode in sockets.keys() & inodes}
+        if len(found) == len(inodes):
             break
     return found
 
@@ -71,18 +70,10 @@ def _list_processes(network_inode: int) -> Iterator[int]:
     Those in this network namespace come first, as they nearly always hold its sockets.
     """
     others: list[int] = []
-    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+    for pid in list_processes():
         with suppress(OSError):  # It has ended, or may not be inspected.
-            if os.stat(f"/proc/{pid}/ns/net").st_ino == network_inode:
+            if read_network_inode(pid) == network_inode:
                 yield pid
             else:
                 others.append(pid)
     yield from others
-
-
-def _list_descriptors(pid: int) -> Iterator[tuple[int, str]]:
-    """Yields the number and link target of each of the process's file descriptors."""
-    with suppress(OSError):
-        for name in os.listdir(f"/proc/{pid}/fd"):
-            with suppress(FileNotFoundError):
-                yield int(name), os.readlink(f"/proc/{pid}/fd/{name}")

@@ -5,6 +5,6 @@
 
 Packets to hosts outside the cluster take a second such detour when they leave, and then go on through eth0.
 
-`shaper_client` runs in the agent and drives the `shaper`, which sets up a `detour` in each pod and passes the
+The network injector drives the `shaper`, which sets up a `detour` in each pod and passes the
 packets through a `pipeline` of `traffic.stages`. The shaper imports no injector, so it starts quickly.
 """

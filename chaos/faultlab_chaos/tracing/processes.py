@@ -2,6 +2,7 @@
 
 import os
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from itertools import chain
 
@@ -26,6 +27,33 @@ def read_start_ticks(process: int) -> int:
 def awaits_exec(process: int) -> bool:
     """Returns whether the process still runs the program that forked it. Raises OSError."""
     return bool(int(read_stat(process)[_STAT_FLAGS]) & _FORKED_WITHOUT_EXEC)
+
+
+def list_processes(proc: str | os.PathLike[str] = "/proc") -> list[int]:
+    """Returns the ids of all processes on the node."""
+    return [int(name) for name in os.listdir(proc) if name.isdecimal()]
+
+
+def read_network_inode(process: int | str, proc: str | os.PathLike[str] = "/proc") -> int:
+    """Returns the inode of the network namespace of a process, or of `thread-self`. Raises OSError."""
+    return os.stat(f"{proc}/{process}/ns/net").st_ino
+
+
+def iter_descriptors(process: int) -> Iterator[tuple[int, str]]:
+    """Yields the number and the link's target of each open file descriptor; none if they cannot be read."""
+    with suppress(OSError):
+        for name in os.listdir(f"/proc/{process}/fd"):
+            with suppress(FileNotFoundError):
+                yield int(name), os.readlink(f"/proc/{process}/fd/{name}")
+
+
+def map_sockets(process: int) -> dict[int, int]:
+    """Returns a file descriptor for each of the process's sockets, by the socket's inode."""
+    return {
+        int(target.removeprefix("socket:[").removesuffix("]")): number
+        for number, target in iter_descriptors(process)
+        if target.startswith("socket:[")
+    }
 
 
 def find_ancestors() -> set[int]:

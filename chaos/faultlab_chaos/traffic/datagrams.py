@@ -13,7 +13,7 @@ from contextlib import ExitStack
 from typing import Final
 
 from faultlab_chaos.contract.traffic import MARKING_BYTES, MAX_DATAGRAM_BYTES, Arrival, Train
-from faultlab_chaos.sockets import open_bound_socket
+from faultlab_chaos.sockets import get_family, open_bound_socket
 
 MAX_ARRIVALS: Final = 16_384
 """The maximum number of datagrams that one receiver records. Further datagrams are ignored."""
@@ -47,13 +47,6 @@ def decode(datagram: bytes, received_ns: int) -> tuple[int, Arrival] | None:
 def _append_crc(record: bytes) -> bytes:
     """Returns the record followed by the first two bytes of its CRC-32."""
     return record + zlib.crc32(record).to_bytes(4)[:2]
-
-
-def get_family(address: str) -> socket.AddressFamily:
-    """Returns an IP address's family. Raises OSError for anything else, so that no name is ever looked up."""
-    family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    socket.inet_pton(family, address)
-    return family
 
 
 def send(trains: list[Train]) -> None:

@@ -6,7 +6,6 @@ or hanging up before the request. An answer leaves the fault unproven.
 """
 
 import asyncio
-import os
 import re
 import socket
 import struct
@@ -15,7 +14,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Final, Literal
 
-from faultlab_chaos.tracing.processes import read_process_tree
+from faultlab_chaos.tracing.processes import map_sockets, read_process_tree
 
 SILENCE_S: Final = 0.2
 """A TCP proxy whose backend is gone hangs up within this time, without waiting for a request."""
@@ -66,14 +65,7 @@ def _parse_address(text: str) -> IPv4Address | IPv6Address:
 
 def list_socket_inodes(process: int) -> set[int]:
     """Returns the inodes of the sockets that a process and its descendants have open."""
-    found: set[int] = set()
-    for member in read_process_tree(process):
-        with suppress(OSError), os.scandir(f"/proc/{member}/fd") as descriptors:
-            for descriptor in descriptors:
-                with suppress(OSError):
-                    if target := re.fullmatch(r"socket:\[(\d+)]", os.readlink(descriptor.path)):
-                        found.add(int(target[1]))
-    return found
+    return set[int]().union(*map(map_sockets, read_process_tree(process)))
 
 
 async def is_responsive(client: socket.socket, address: str, port: int, wait_s: float) -> bool:

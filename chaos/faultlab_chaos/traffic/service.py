@@ -24,7 +24,7 @@ from faultlab_chaos.errors import ChaosError, RequestRefused
 from faultlab_chaos.netlink import Netlink
 from faultlab_chaos.shaping.detour import NAME_PREFIX
 from faultlab_chaos.sock_diag import SOCK_DIAG
-from faultlab_chaos.sockets import open_bound_socket
+from faultlab_chaos.sockets import get_family, open_bound_socket
 from faultlab_chaos.traffic import connections, datagrams, dns, fetch, lookups, servers
 
 T = TypeVar("T")
@@ -182,7 +182,7 @@ class TrafficService:
         loop = asyncio.get_running_loop()
         outcome: ProbeOutcome = "ok"
         with await self._run_in_pod(
-            request.source, lambda: socket.socket(datagrams.get_family(request.address))
+            request.source, lambda: socket.socket(get_family(request.address))
         ) as client:
             client.setblocking(False)
             _bind_as_probe(client)
@@ -209,7 +209,7 @@ class TrafficService:
         ports = [port for port in request.ports if port in owners]
 
         async def responds(port: int) -> bool:
-            family = datagrams.get_family(request.address)
+            family = get_family(request.address)
             with await self._run_in_pod(owners[port], lambda: socket.socket(family)) as client:
                 return await servers.is_responsive(client, request.address, port, request.wait_ms / 1000)
 
@@ -266,7 +266,7 @@ class TrafficService:
             ip_address(request.address)  # A name would be resolved in the node's network.
         except ValueError as error:
             raise RequestRefused(str(error)) from error
-        family = datagrams.get_family(request.address)
+        family = get_family(request.address)
         with await self._run_in_pod(request.source, lambda: socket.socket(family)) as client:
             return await fetch.fetch(client, request)
 
@@ -342,9 +342,7 @@ class TrafficService:
         Returns the outcome and the reply, which is empty at end of stream or on failure.
         """
         loop = asyncio.get_running_loop()
-        with await self._run_in_pod(
-            pod, lambda: socket.socket(datagrams.get_family(destination[0]), kind)
-        ) as client:
+        with await self._run_in_pod(pod, lambda: socket.socket(get_family(destination[0]), kind)) as client:
             client.setblocking(False)
             if as_probe:
                 _bind_as_probe(client)

@@ -7,7 +7,8 @@ import errno
 import logging
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple, Protocol
 
@@ -16,11 +17,10 @@ from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import ClockInjection, InjectionState, Leftover, PodRef, SearchFailure
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, KernelRefused, RequestRefused, TracerStarting
 from faultlab_chaos.injectors.clock import shifting
-from faultlab_chaos.injectors.clock.capability_checks import make_checks
 from faultlab_chaos.injectors.clock.note import Note, hash_names
 from faultlab_chaos.injectors.clock.probe import ClockProbe, Clocks
-from faultlab_chaos.injectors.clock.triggers import shift_at_failpoint
-from faultlab_chaos.injectors.contract import CapabilityCheck, search_containers
+from faultlab_chaos.injectors.contract import ALLOW_PTRACE, CapabilityCheck, search_containers
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, injected, running_subject
 from faultlab_chaos.injectors.traced import check_trigger, container_only, get_pending_trigger
 from faultlab_chaos.tracing.attachments import Attacher, Attachment
 from faultlab_chaos.tracing.processes import read_start_ticks
@@ -41,6 +41,8 @@ MAX_UNSHIFTED_NS: Final = 10_000
 _log = logging.getLogger(__name__)
 _Key = tuple[bytes, bytes]
 """The digests of a shift's owner and target; see `Note.key`."""
+_FAILPOINT_POLL_S: Final = 0.01
+_HOUR_S: Final = 3600
 
 
 class _Names(NamedTuple):
@@ -64,12 +66,24 @@ class _Shift:
     """Whether the shift has ended, but no tracer was ready to remove its patch."""
 
 
+def _try_clock_shift() -> None:
+    """Shifts a test process's clock by an hour and back. Raises KernelRefused if either step fails."""
+    with running_subject() as subject, closing(ClockInjector(subject, TIMEOUT_S)) as injector:
+        with injected(injector, ClockInjection(NAME, LEASE_MS, (POD,), jump_ms=_HOUR_S * 1000)):
+            _expect_offset(subject.read_clock_offset_s(), _HOUR_S)
+        _expect_offset(subject.read_clock_offset_s(), 0)
+
+
 class ClockInjector:
     """Shifts the wall and monotonic clocks of containers by patching their vDSO. Implements `Injector`."""
 
-    capability_checks: ClassVar[dict[str, CapabilityCheck]] = make_checks(
-        lambda finder, timeout_s: ClockInjector(finder, timeout_s)
-    )
+    capability_checks: ClassVar[dict[str, CapabilityCheck]] = {
+        "clock": CapabilityCheck(
+            "ClockFault: shift the clocks of running processes",
+            _try_clock_shift,
+            f"use an x86_64 or arm64 node, and {ALLOW_PTRACE}",
+        )
+    }
 
     def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
         """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
@@ -236,7 +250,7 @@ class ClockInjector:
             except ChaosError as error:
                 return _make_state(names, str(error), 0)
             self._armed[key] = names, attachment
-            shift_at_failpoint(attachment, self._lock, lambda: self._shift(owner, injection, pod, container))
+            _shift_at_failpoint(attachment, self._lock, lambda: self._shift(owner, injection, pod, container))
         self._armed[key][1].renew(injection.lease_ms)
         return _make_state(names, "", injection.lease_ms)
 
@@ -395,3 +409,27 @@ def _is_running(container: Container) -> bool:
 def _make_state(names: _Names, message: str, lease_ms: int, reached_unix_ns: int = 0) -> InjectionState:
     """Builds a state, which counts as applied if `message` is empty."""
     return InjectionState(*names, not message, message, lease_ms, reached_unix_ns)
+
+
+def _shift_at_failpoint(pause: Attachment, lock: "threading.RLock", shift: Callable[[], object]) -> None:
+    """Starts a thread that waits until `pause` reaches its failpoint, calls `shift` under `lock`, and ends
+    the pause. If the pause ends first, `shift` is not called.
+    """
+
+    def wait() -> None:
+        while not pause.ended and not pause.report.reached_unix_ns:
+            time.sleep(_FAILPOINT_POLL_S)
+        with lock:
+            try:
+                if not pause.ended:
+                    shift()
+            finally:
+                pause.end()
+
+    threading.Thread(target=wait, name="clock-trigger", daemon=True).start()
+
+
+def _expect_offset(offset_s: float, expected_s: int) -> None:
+    """Raises KernelRefused if the measured clock offset is more than `TIMEOUT_S` from `expected_s`."""
+    if abs(offset_s - expected_s) > TIMEOUT_S:
+        raise KernelRefused(f"the test process's clock was {offset_s:.0f} s ahead: expected {expected_s} s")

@@ -1,6 +1,5 @@
 """Finds, measures and ends the connections to a server that bypass the relay. See sock_diag(7)."""
 
-import os
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -14,6 +13,7 @@ from faultlab_chaos.injectors.contract import ALLOW_PTRACE
 from faultlab_chaos.injectors.disconnect import Descriptor, disconnect, find_descriptors
 from faultlab_chaos.netlink import Netlink
 from faultlab_chaos.sock_diag import ESTABLISHED, LISTEN, SOCK_DIAG, TcpSocket
+from faultlab_chaos.tracing.processes import read_network_inode
 
 GRACE_S: Final = 1.0
 """How long a busy connection may take to become idle. After that it is ended anyway."""
@@ -62,7 +62,7 @@ class DirectConnections:
         self._port = port
         self._with_loopback = with_loopback
         self._known: dict[bytes, _TrackedConnection] = {}
-        self._network_inode = os.stat("/proc/thread-self/ns/net").st_ino
+        self._network_inode = read_network_inode("thread-self")
         self._netlink = Netlink(SOCK_DIAG)
 
     @property

@@ -5,7 +5,7 @@ import struct
 from contextlib import suppress
 from typing import Final
 
-from faultlab_chaos.tracing.processes import read_process_tree
+from faultlab_chaos.tracing.processes import iter_descriptors, read_process_tree
 
 NAME: Final = "faultlab-lies"
 PAGE_BYTES: Final = 4096
@@ -30,14 +30,11 @@ class Page:
     def open_for_process(cls, pid: int) -> "Page | None":
         """Opens the page of a process or of one of its descendants, if there is one."""
         for descendant in read_process_tree(pid):
-            with suppress(OSError), os.scandir(f"/proc/{descendant}/fd") as links:
-                for link in links:
-                    with suppress(OSError):
-                        if (
-                            os.readlink(link) == _LINK
-                            and (descriptor := _open_if_page(link.path)) is not None
-                        ):
-                            return cls(descriptor)
+            for number, target in iter_descriptors(descendant):
+                path = f"/proc/{descendant}/fd/{number}"
+                with suppress(OSError):
+                    if target == _LINK and (descriptor := _open_if_page(path)) is not None:
+                        return cls(descriptor)
         return None
 
     @property

@@ -1,6 +1,5 @@
 """Resets a pod's established connections. The shaper cannot, because an idle one sends it no packet."""
 
-import os
 from collections.abc import Collection
 from contextlib import closing
 from ipaddress import ip_address
@@ -11,6 +10,7 @@ from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.contract import ALLOW_PTRACE
 from faultlab_chaos.injectors.disconnect import disconnect, find_descriptors
 from faultlab_chaos.netlink import Netlink
+from faultlab_chaos.tracing.processes import read_network_inode
 
 
 def reset_established(peer_addresses: Collection[str], ports: Collection[int]) -> int:
@@ -27,7 +27,7 @@ def reset_established(peer_addresses: Collection[str], ports: Collection[int]) -
                 # A connection that no process has accepted yet has no inode.
                 if connection.inode and connection.peer in peers and _uses_ports(connection, ports):
                     covered[connection.inode] = connection
-            descriptors = find_descriptors(covered, os.stat("/proc/thread-self/ns/net").st_ino)
+            descriptors = find_descriptors(covered, read_network_inode("thread-self"))
             for descriptor in descriptors.values():
                 count += disconnect(descriptor)
             for connection in covered.values():

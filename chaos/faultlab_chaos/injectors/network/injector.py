@@ -30,6 +30,7 @@ from faultlab_chaos.errors import (
     NamespaceRefused,
     RequestRefused,
 )
+from faultlab_chaos.helper_process import HelperProcess
 from faultlab_chaos.injectors.addresses import explain_protection
 from faultlab_chaos.injectors.contract import CapabilityCheck, search_networks
 from faultlab_chaos.injectors.network import external
@@ -37,7 +38,6 @@ from faultlab_chaos.injectors.network.capability_checks import make_checks
 from faultlab_chaos.injectors.network.established import reset_established
 from faultlab_chaos.shaping.detour import NAME_PREFIX
 from faultlab_chaos.shaping.messages import Lease, Reply, Request, Rule
-from faultlab_chaos.shaping.shaper_client import ShaperClient
 from faultlab_chaos.traffic import dns
 
 MAX_PODS: Final = 512
@@ -60,7 +60,7 @@ class NetworkInjector:
         self._finder = finder
         self._timeout_s = timeout_s
         self._host_inodes = read_host_inodes()
-        self._shaper: ShaperClient | None = None
+        self._shaper: HelperProcess[Request, Reply] | None = None
         self._owners: set[str] = set()
         """The owners that may have leases with the shaper."""
         self._sweeps = 0
@@ -175,7 +175,7 @@ class NetworkInjector:
             del self._resets[next(iter(self._resets))]
         return state
 
-    def _get_shaper(self, *, start: bool) -> ShaperClient | None:
+    def _get_shaper(self, *, start: bool) -> HelperProcess[Request, Reply] | None:
         """Returns the client of the running shaper process, which delays, drops or changes packets.
 
         If none runs, starts one if `start` is true, and otherwise returns None. The injections of a shaper
@@ -184,7 +184,9 @@ class NetworkInjector:
         if self._shaper is not None and not self._shaper.is_alive():
             self.undo()
         if self._shaper is None and start:
-            self._shaper = ShaperClient()
+            self._shaper = HelperProcess(
+                "the node's packet shaper", "faultlab_chaos.shaping.shaper", Reply, closing_s=2.0
+            )
         return self._shaper
 
     def _call_shaper(self, request: Request, *, start: bool = False) -> Reply:

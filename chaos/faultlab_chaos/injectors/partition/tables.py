@@ -29,6 +29,7 @@ from faultlab_chaos import nft_encoding as nft
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors import nftables
 from faultlab_chaos.netlink import Message
+from faultlab_chaos.sockets import get_family
 
 TABLE_PREFIX: Final = "faultlab-cut-"
 _SETS: Final = {"ipv4": 4, "ipv6": 16}
@@ -115,10 +116,7 @@ class Partitions:
         Raises KernelRefused, in which case nothing has changed.
         """
         table = nft.Table(nft.INET, name)
-        keys = [
-            socket.inet_pton(socket.AF_INET6 if ":" in source else socket.AF_INET, source)
-            for source in sources
-        ]
+        keys = [socket.inet_pton(get_family(source), source) for source in sources]
         fill: list[Message] = []
         for set_name, length in _SETS.items():
             elements = [nft.element(key, lease_ms) for key in keys if len(key) == length]

@@ -17,6 +17,7 @@ from faultlab_chaos.errors import ContainerNotFound, RequestRefused
 from faultlab_chaos.injectors.traced import container_only
 from faultlab_chaos.tracing.processes import (
     awaits_exec,
+    map_sockets,
     read_cpu_seconds,
     read_process_tree,
     read_start_ticks,
@@ -47,7 +48,7 @@ def find_worker(finder: ContainerFinder, pod: PodRef) -> ChildProcess:
         with suppress(OSError, KeyError):
             # A launcher such as npm or a reloader executes one program, and only waits for it.
             has_siblings = list(parents.values()).count(parent) > 1
-            is_worker = awaits_exec(pid) or has_siblings or _list_sockets(parent) - _list_sockets(pid)
+            is_worker = awaits_exec(pid) or has_siblings or map_sockets(parent).keys() - map_sockets(pid)
             if is_worker and pid not in parents.values():
                 status = read_status(pid)
                 label = f"{status['Name']} (PID {status['NSpid'].split()[-1]})"
@@ -62,15 +63,6 @@ def _may_be_worker(pid: int, parent: int) -> bool:
     is_helper = _HELPER.search(Path(f"/proc/{pid}/cmdline").read_bytes()) and not awaits_exec(pid)
     is_shell = _SHELL.fullmatch(executable.name)
     return executable == Path(f"/proc/{parent}/exe").readlink() and not (is_helper or is_shell)
-
-
-def _list_sockets(pid: int) -> set[str]:
-    """Returns the names of the sockets that the process has open. Raises OSError."""
-    targets: set[str] = set()
-    for descriptor in Path(f"/proc/{pid}/fd").iterdir():
-        with suppress(FileNotFoundError):
-            targets.add(os.readlink(descriptor))
-    return {target for target in targets if target.startswith("socket:")}
 
 
 def kill_child(container: Container | ContainerNotFound, child: ChildProcess) -> None:

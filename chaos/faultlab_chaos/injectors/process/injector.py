@@ -10,7 +10,7 @@ import logging
 import os
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
@@ -18,11 +18,10 @@ from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import InjectionState, Leftover, PodRef, ProcessInjection, Trigger
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
-from faultlab_chaos.injectors.contract import CapabilityCheck
-from faultlab_chaos.injectors.process.capability_checks import make_checks
+from faultlab_chaos.injectors.contract import ALLOW_PTRACE, CapabilityCheck
 from faultlab_chaos.injectors.process.children import kill_child
 from faultlab_chaos.injectors.process.successors import SuccessorWatcher, Watch
-from faultlab_chaos.injectors.subject import POD as SUBJECT_POD
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, injected, running_subject
 from faultlab_chaos.injectors.traced import check_trigger, container_only, get_pending_trigger
 from faultlab_chaos.tracing.attachments import Attacher, Attachment, describe_stray_tracer, read_process_state
 from faultlab_chaos.tracing.failpoints import UNNAMED
@@ -78,12 +77,23 @@ class _Target:
             self.attachment.end()
 
 
+def _try_pause_and_kill() -> None:
+    """Pauses, resumes and then kills a test process. Raises KernelRefused if a step fails."""
+    with running_subject() as subject, closing(ProcessInjector(subject, TIMEOUT_S)) as injector:
+        pause = ProcessInjection(NAME, LEASE_MS, held=(POD,))
+        kill = ProcessInjection(NAME, LEASE_MS, killed=(POD,), unseen=True)
+        for injection in (pause, kill):
+            subject.read_clock_offset_s()  # It answers only while it runs.
+            with injected(injector, injection):
+                pass
+
+
 class ProcessInjector:
     """Pauses and kills containers. Implements `Injector`."""
 
-    capability_checks: ClassVar[dict[str, CapabilityCheck]] = make_checks(
-        lambda finder, timeout_s: ProcessInjector(finder, timeout_s)
-    )
+    capability_checks: ClassVar[dict[str, CapabilityCheck]] = {
+        "ptrace": CapabilityCheck("ProcessFault: pause and kill processes", _try_pause_and_kill, ALLOW_PTRACE)
+    }
 
     def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
         """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
@@ -258,7 +268,7 @@ class ProcessInjector:
         elif not target.is_waiting:
             with suppress(ProcessLookupError):
                 os.kill(container.pid, injection.signal)
-        if not target.is_waiting and pod != SUBJECT_POD:
+        if not target.is_waiting and pod != POD:
             _log.info("sent signal %d to process %d of pod %s", injection.signal, container.pid, pod.name)
 
     def _kill_child(

@@ -1,9 +1,7 @@
 """Translates a stress injection into an effect of the container's tracer."""
 
-import os
 import socket
 from contextlib import closing, suppress
-from pathlib import Path
 from typing import ClassVar, Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
@@ -22,9 +20,10 @@ from faultlab_chaos.injectors.subject import (
 )
 from faultlab_chaos.injectors.traced import EffectRequest, TracedInjector
 from faultlab_chaos.tracing.attachments import Report
+from faultlab_chaos.tracing.processes import map_sockets
+from faultlab_chaos.traffic.servers import read_listeners
 
 MAX_CORES: Final = 16
-_LISTENING: Final = "0A"
 
 
 def _check_capability() -> None:
@@ -130,9 +129,5 @@ def _find_listening_port(pid: int) -> int | None:
 
     Raises OSError.
     """
-    own_sockets = {os.readlink(link) for link in Path(f"/proc/{pid}/fd").iterdir()}
-    for table in ("tcp", "tcp6"):
-        for row in map(str.split, Path(f"/proc/{pid}/net/{table}").read_text().splitlines()[1:]):
-            if row[3] == _LISTENING and f"socket:[{row[9]}]" in own_sockets:
-                return int(row[1].partition(":")[2], 16)
-    return None
+    own_sockets = map_sockets(pid)
+    return next((port for inode, port in read_listeners(pid).items() if port and inode in own_sockets), None)

@@ -74,7 +74,7 @@ def test_a_fault_that_the_shaper_did_not_confirm_is_still_healed(
 ) -> None:
     shaper = Mock()
     shaper.call.side_effect = [KernelRefused("no answer"), Reply(0)]
-    monkeypatch.setattr(network, "ShaperClient", lambda: shaper)
+    monkeypatch.setattr(network, "HelperProcess", Mock(return_value=shaper))
     loss = NetworkInjection("f", 60_000, (ShapedPod(POD, (PEERS,)),), (Loss(1),))
     with closing(network.NetworkInjector(finder)) as injector:
         assert [state.applied for state in injector.apply("lab", [loss])] == [False]

@@ -22,7 +22,7 @@ from faultlab_chaos.injectors.stress.cgroups import Cgroups
 from faultlab_chaos.injectors.stress.injector import StressInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.attachments import read_process_state
-from faultlab_chaos.tracing.effects.oom_kills import OomKills
+from faultlab_chaos.tracing.effects.hogs import OomKills
 from faultlab_chaos.tracing.effects.process import Throttle
 from faultlab_chaos.tracing.processes import read_cpu_seconds
 
