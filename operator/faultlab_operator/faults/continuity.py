@@ -204,8 +204,7 @@ class ContinuityTracker:
                 "EffectObserved", None, "LeaseRanOut", f"it is not in effect on node {node_names}"
             )
             if refusal := max(lease.describe_refusal(fault.id) for lease in overdue):
-                write.condition("Interrupted", True, "AgentRefused", refusal)
-                await write.save("Interrupted", refusal, warning=True)
+                await write.interrupt("AgentRefused", refusal)
             else:
                 await self._record_lapse(
                     write, f"it is suspended on all nodes until the agent of node {node_names} is back"
@@ -248,8 +247,7 @@ class ContinuityTracker:
                 "and a pod that takes its place is not "
                 "affected: write follow: true beside the target's labels to affect that one too"
             )
-            write.condition("Interrupted", True, "PodReplaced", message)
-            await write.save("Interrupted", message, warning=True)
+            await write.interrupt("PodReplaced", message)
 
     async def note_escape(
         self,
@@ -276,8 +274,7 @@ class ContinuityTracker:
                 "pods were "
                 "replaced, and may have served clients: make the fault longer, or run the faults in turn"
             )
-            write.condition("Interrupted", True, "PodReplaced", message)
-            await write.save("Interrupted", message, warning=True)
+            await write.interrupt("PodReplaced", message)
 
     async def _record_lapse(self, write: FaultStatusWriter, consequence: str) -> None:
         """Sets the Interrupted condition and posts a warning, because the fault's lease ran out."""
@@ -285,8 +282,7 @@ class ContinuityTracker:
             f"the lease of {LEASE_MS / 1000:.0f} s ran out before it was renewed (the machine was too "
             f"busy, or the operator or an agent was away): {consequence}"
         )
-        write.condition("Interrupted", True, "LeaseRanOut", message)
-        await write.save("Interrupted", message, warning=True)
+        await write.interrupt("LeaseRanOut", message)
 
     async def note_absence(self, fault: FaultResource, write: FaultStatusWriter) -> None:
         """Sets `Renewed` to False, with a warning, when an agent fails to renew the fault, and back to True

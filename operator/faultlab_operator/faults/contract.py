@@ -327,11 +327,6 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """Updates `status.measured` and the kind's own figures: regularly while the fault is active, and just
     before and after the heal, when the agents may already have dropped it. Raises AgentError."""
     nemesis: tuple[NemesisFault, ...] = ()
-    also_needs: Callable[[FaultT], tuple[str, ...]] = lambda _: ()
-    """Returns the capabilities that one fault needs beside `needs`.
-
-    Prefer `variants`, which the doctor can list.
-    """
     measure_every_s: float = 1.0
     api: ApiFault[FaultT] | None = None
     replaces: Callable[[FaultT], Replacement] | None = None
@@ -381,7 +376,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
 
     def capabilities_for(self, fault: FaultT) -> list[str]:
         """Returns the names of the features that a node must support for this fault, given its settings."""
-        needed = [self.needs, *self.also_needs(fault)]
+        needed = [self.needs]
         for variant in self.variants:
             if variant.applies(fault):
                 needed += variant.needs

@@ -182,8 +182,7 @@ class FaultReconciler:
         """
         status = fault.status
         if refusal is not None:
-            write.condition("Interrupted", True, refusal.reason, str(refusal))
-            await write.save("Interrupted", str(refusal), warning=True)
+            await write.interrupt(refusal.reason, str(refusal))
         if (api := FAULTS[fault.kind_name].api) is not None:
             ending = refusal is not None or is_heal_requested(fault)
             if not status.injected_at and not ending:
@@ -230,15 +229,15 @@ class FaultReconciler:
         self._continuity.forget(known)
         self._announced = {fault_and_pod for fault_and_pod in self._announced if fault_and_pod[0] in known}
         self._leases.forget(known)
-        self._measured_at = {fault: at for fault, at in self._measured_at.items() if fault in known}
-        self._looked_up_at = {fault: at for fault, at in self._looked_up_at.items() if fault in known}
-        self._services_by_fault = {
-            fault: services for fault, services in self._services_by_fault.items() if fault in known
-        }
-        self._network_open = {
-            fault: is_open for fault, is_open in self._network_open.items() if fault in known
-        }
-        self._proven = {fault: pods for fault, pods in self._proven.items() if fault in known}
+        for by_fault in (
+            self._measured_at,
+            self._looked_up_at,
+            self._services_by_fault,
+            self._network_open,
+            self._proven,
+        ):
+            for gone in by_fault.keys() - known:
+                del by_fault[gone]
 
     def _is_any_wanted(self) -> bool:
         """Returns whether any fault should be active now."""
@@ -611,8 +610,7 @@ class FaultReconciler:
             with contextlib.suppress(AgentError, NotYet, Refusal):
                 await measure(self._agents, fault, find_scope(fault, self._services.cache))
             if (interruption := fault.interruption) and not fault.status.is_true("Interrupted"):
-                write.condition("Interrupted", True, *interruption)
-                await write.save("Interrupted", interruption.message, warning=True)
+                await write.interrupt(*interruption)
 
     async def _look_up(self, fault: FaultResource) -> None:
         """Repeats the kind's lookup, such as of host names, at most every `LOOK_UP_EVERY_S`.

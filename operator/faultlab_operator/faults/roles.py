@@ -14,6 +14,7 @@ from faultlab_operator.faults.resource import (
     LEADERSHIP_ROLES,
     ContainerSpec,
     ContainerStatus,
+    FaultResource,
     FaultSpec,
     Side,
     TargetedSpec,
@@ -23,6 +24,12 @@ from faultlab_operator.faults.selectors import MAX_CONTAINERS, MAX_PORTS, Target
 
 MAX_TARGETS: Final = 16
 """The maximum number of members in whose processes one fault can act, because an agent traces no more."""
+
+
+def get_targets(fault: FaultResource) -> frozenset[str]:
+    """Returns the names of the members that `choose_targets` has chosen for the fault."""
+    assert isinstance(fault.status, TargetedStatus)
+    return frozenset(fault.status.targets)
 
 
 def choose_targets(

@@ -77,6 +77,11 @@ class FaultStatusWriter:
         self.fault.status.message = message[:1024]
         await self.save("Refused", message, warning=True)
 
+    async def interrupt(self, reason: str, message: str) -> None:
+        """Marks the fault as interrupted, saves the status, and posts a warning."""
+        self.condition("Interrupted", True, reason, message)
+        await self.save("Interrupted", message, warning=True)
+
     def what_next(self, reason: str) -> str:
         """Returns the advice that ends a refusal's message.
 

@@ -3,8 +3,9 @@
 import asyncio
 import contextlib
 import random
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
+from typing import Final
 
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView, find_leader
@@ -15,7 +16,6 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.busiest import rank_by_traffic
 from faultlab_operator.faults.cluster_ips import find_services
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
@@ -24,7 +24,10 @@ from faultlab_operator.faults.resource import BY_SYSTEM, ContainerSpec, FaultRes
 from faultlab_operator.faults.rounds import compute_next_time
 from faultlab_operator.faults.scope import find_scope, with_container_choices
 from faultlab_operator.faults.state import is_healing, is_wanted
+from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
 from faultlab_operator.kube.resources import MANAGED_BY
+from faultlab_operator.metering.analysis import TrafficAnalysis
+from faultlab_operator.metering.traces import Pod
 from faultlab_operator.services import Services
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
@@ -33,6 +36,8 @@ QUERY_TIMEOUT_S = 0.4
 
 A member that does not respond does not count as leading.
 """
+BUSIEST_MEASURE_S: Final = 2.0
+"""How long a fault that is not part of a run measures before it chooses."""
 
 
 async def choose(
@@ -284,3 +289,36 @@ def find_missing_capability(reported: Capabilities, name: str) -> Capability | N
 def _uses_own_client(views: Mapping[str, MemberView]) -> bool:
     """Returns whether any member's status shows that a user-supplied client speaks to the system."""
     return any(view.status is not None and view.status.system == SPEAKS for view in views.values())
+
+
+async def rank_by_traffic(services: Services, agents: Agents, scope: Scope) -> list[str]:
+    """Returns the members that carry traffic, the busiest first. Raises Refusal if none can be measured."""
+    get_run_ranking = services.traffic_rankings.get(scope.system)
+    ranked = get_run_ranking() if get_run_ranking else []
+    if not set(ranked) & set(scope.members):
+        ranked = await _measure_traffic(services, agents, scope)
+    return [name for name in ranked if name in scope.members]
+
+
+async def _measure_traffic(services: Services, agents: Agents, scope: Scope) -> list[str]:
+    """Samples the members' traffic for `BUSIEST_MEASURE_S`, and returns their names, the busiest first.
+
+    Raises Refusal if no pod's traffic can be measured.
+    """
+
+    def iter_pods() -> Iterator[tuple[Object, Pod]]:
+        for name in scope.members:
+            if (pod := services.cache.get("Pod", scope.system.namespace, name)) is not None:
+                yield make_sampled_pod(pod, scope.workloads.get(name, scope.system.name))
+
+    sampler = TrafficSampler(agents, iter_pods)
+    await sampler.sample()
+    await asyncio.sleep(BUSIEST_MEASURE_S)
+    await sampler.sample()
+    if not sampler.traces.by_uid:
+        why = next(iter(sampler.traces.problems.values()), "no agent has answered")
+        raise Refusal(
+            "NodeCannot",
+            f"mode: busiest needs the pods' traffic, which cannot be measured ({why}): write mode: one",
+        )
+    return TrafficAnalysis(sampler.traces).rank_by_traffic()

@@ -2,9 +2,10 @@
 
 from typing import Final
 
-from faultlab_operator.faults.clock.clocks import OBSTACLES, choose, get_targets, injections, prove
+from faultlab_operator.faults.clock.clocks import OBSTACLES, choose, injections, prove
 from faultlab_operator.faults.clock.resource import ClockFault
 from faultlab_operator.faults.contract import FaultKind, UiAction, Verb
+from faultlab_operator.faults.roles import get_targets
 from faultlab_operator.faults.traced.serving import recheck_serving
 
 _VERB: Final = Verb("shift the clocks of", "shifts the clocks of", "shifted the clocks of")

@@ -8,7 +8,7 @@ from faultlab_operator.faults.clock.resource import ClockFault
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import PodLocation
-from faultlab_operator.faults.roles import choose_containers
+from faultlab_operator.faults.roles import choose_containers, get_targets
 from faultlab_operator.faults.traced.counters import group_targets_by_node
 from faultlab_operator.faults.traced.failpoints import extract_onsets
 from faultlab_operator.faults.traced.serving import withdraw_if_missed
@@ -31,11 +31,6 @@ def choose(fault: ClockFault, scope: Scope, others: tuple[ClockFault, ...]) -> N
                 f"{other.metadata.name} has shifted the clocks of {', '.join(shared)} until "
                 f"{other.status.heals_at or 'it ends'}, and a member can have only one ClockFault at a time",
             )
-
-
-def get_targets(fault: ClockFault) -> frozenset[str]:
-    """Returns the names of the members that were chosen for the fault."""
-    return frozenset(fault.status.targets)
 
 
 def injections(fault: ClockFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:

@@ -5,7 +5,8 @@ from typing import Any, Final
 from faultlab_operator.faults.contract import FaultKind, NemesisFault, UiAction, Verb
 from faultlab_operator.faults.disk.disks import choose, choose_verb, get_label, injections
 from faultlab_operator.faults.disk.resource import DiskFault
-from faultlab_operator.faults.traced.counters import get_targets, measure, prove
+from faultlab_operator.faults.roles import get_targets
+from faultlab_operator.faults.traced.counters import measure, prove
 
 
 def _make_spec(members: list[str], **action: object) -> dict[str, Any]:

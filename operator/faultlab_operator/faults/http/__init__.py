@@ -12,8 +12,9 @@ from faultlab_operator.faults.http.resource import HttpFault
 from faultlab_operator.faults.http.retry_after import RETRY_AFTER_HONORED
 from faultlab_operator.faults.http.rules import choose_verb
 from faultlab_operator.faults.http.run_relays import RunRelays
-from faultlab_operator.faults.http.selection import choose, injections, touches
+from faultlab_operator.faults.http.selection import choose, injections
 from faultlab_operator.faults.http.validity import find_no_request_doubt, find_relay_doubts
+from faultlab_operator.faults.roles import get_targets
 from faultlab_operator.faults.verdict_hooks import VerdictHooks
 
 FAULT: Final = FaultKind(
@@ -22,7 +23,7 @@ FAULT: Final = FaultKind(
     verb_for=choose_verb,
     needs="http",
     choose=choose,
-    touches=touches,
+    touches=get_targets,
     injections=injections,
     prove=prove,
     measure=measure,

@@ -39,11 +39,6 @@ def choose(fault: HttpFault, scope: Scope, _others: tuple[HttpFault, ...] = ()) 
     _check_callers(spec, scope)
 
 
-def touches(fault: HttpFault) -> frozenset[str]:
-    """Returns the names of the pods that the fault affects."""
-    return frozenset(fault.status.targets)
-
-
 def injections(fault: HttpFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     """Returns, by node, the injection that applies the fault's rule to its targets there."""
     spec = fault.spec

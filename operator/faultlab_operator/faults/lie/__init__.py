@@ -3,8 +3,9 @@
 from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, Verb
-from faultlab_operator.faults.lie.lies import OBSTACLES, choose, choose_verb, get_targets, injections, prove
+from faultlab_operator.faults.lie.lies import OBSTACLES, choose, choose_verb, injections, prove
 from faultlab_operator.faults.lie.resource import LieFault
+from faultlab_operator.faults.roles import get_targets
 
 FAULT: Final = FaultKind(
     resource=LieFault,

@@ -12,7 +12,7 @@ from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.lie.resource import LieFault
 from faultlab_operator.faults.pods import PodLocation
-from faultlab_operator.faults.roles import choose_targets
+from faultlab_operator.faults.roles import choose_targets, get_targets
 from faultlab_operator.faults.traced.counters import group_targets_by_node
 from faultlab_operator.systems import SYSTEMS
 
@@ -56,11 +56,6 @@ def choose(fault: LieFault, scope: Scope, others: tuple[LieFault, ...]) -> None:
 def choose_verb(fault: LieFault) -> Verb:
     """Returns the words that describe the lie, as in `makes a and b stay silent`."""
     return Verb("make", "makes", "made", _MANNERS[fault.spec.lie])
-
-
-def get_targets(fault: LieFault) -> frozenset[str]:
-    """Returns the names of the members that were chosen to lie."""
-    return frozenset(fault.status.targets)
 
 
 def injections(fault: LieFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:

@@ -8,6 +8,7 @@ import itertools
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain
 
 from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract import grudges
@@ -19,8 +20,13 @@ from faultlab_operator.common.workloads import MAX_NAMED, abbreviate_names, summ
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.errors import NotYet, Refusal
-from faultlab_operator.faults.partition.resource import Cut, NetworkPartition, NetworkPartitionSpec, Topology
-from faultlab_operator.faults.partition.zones import cut_zones, group_by_zone_label
+from faultlab_operator.faults.partition.resource import (
+    ZONE_LABEL,
+    Cut,
+    NetworkPartition,
+    NetworkPartitionSpec,
+    Topology,
+)
 from faultlab_operator.faults.pods import find_reachable_addresses, get_family
 from faultlab_operator.faults.roles import Members, check_member_limit, members_of
 
@@ -316,3 +322,54 @@ def _check_common_family(scope: Scope) -> None:
                 f"only {second.addresses[0]}: they do not hear each other as it is; delete the one that is "
                 "older than the cluster's new address family, so that the next has both",
             )
+
+
+def group_by_zone_label(topology: Topology, scope: Scope) -> dict[str, list[str]]:
+    """Returns the members by the zone label of their nodes.
+
+    Raises NotYet if a member is not running, and Refusal if its node lacks the label.
+    """
+    label = topology.zone_label or ZONE_LABEL
+    zones: dict[str, list[str]] = {}
+    for name in scope.members:
+        if name not in scope.pods:
+            raise NotYet("NoZones", f"{name} is not running, so its zone is not known")
+        node = scope.pods[name].node
+        zone = scope.node_labels.get(node, {}).get(label)
+        if not zone:
+            raise Refusal(
+                "NoZones",
+                f"node {node}, where {name} runs, has no label {label}: label the nodes, or write "
+                f"zones: {{a: [{name}], b: [...]}}",
+            )
+        zones.setdefault(zone, []).append(name)
+    return zones
+
+
+def cut_zones(
+    topology: Topology, zones: Mapping[str, list[str]], members: Sequence[str], chosen: Sequence[str]
+) -> tuple[tuple[str, ...], Grudge]:
+    """Returns the cut-off members and the grudge of a partition between zones.
+
+    `chosen` are the members of `topology.with`. Raises Refusal and GrudgeError.
+    """
+    listed = set(chain.from_iterable(zones.values()))
+    groups = [zones[zone] for zone in sorted(zones)]
+    if unlisted := [name for name in members if name not in listed]:
+        groups.append(unlisted)
+    if len(groups) < 2:
+        raise Refusal(
+            "NoZones", "all members are in one zone: spread them, or write zones: {a: [NAME], b: [NAME, ...]}"
+        )
+    all_apart = grudges.groups(members, groups)  # Also refuses unknown and repeated names.
+    if topology.zone is not None:
+        if topology.zone not in zones:
+            raise Refusal(
+                "NoZones", f"no member is in zone {topology.zone}: write one of {', '.join(sorted(zones))}"
+            )
+        chosen = zones[topology.zone]
+    if not chosen:
+        return tuple(name for name in members if name not in max(groups, key=len)), all_apart
+    cut_off = tuple(chain.from_iterable(group for group in groups if set(group) & set(chosen)))
+    rest = [name for name in members if name not in cut_off]
+    return cut_off, grudges.separate(cut_off, rest, topology.direction or "both")

@@ -9,12 +9,12 @@ from faultlab_operator.faults.process.processes import (
     choose,
     choose_verb,
     compute_end_shift_ms,
-    get_targets,
     injections,
     prove,
 )
 from faultlab_operator.faults.process.resource import ProcessFault
 from faultlab_operator.faults.process.serving import recheck_still_serving
+from faultlab_operator.faults.roles import get_targets
 
 FAULT: Final = FaultKind(
     resource=ProcessFault,

@@ -107,11 +107,6 @@ def choose_verb(fault: ProcessFault) -> Verb:
     return Verb("pause", "pauses", "paused", fault.spec.timing)
 
 
-def get_targets(fault: ProcessFault) -> frozenset[str]:
-    """Returns the names of the members that were chosen for the fault."""
-    return frozenset(fault.status.targets)
-
-
 def injections(fault: ProcessFault, pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
     """Returns, by node, the injection that kills or pauses the targets there.
 

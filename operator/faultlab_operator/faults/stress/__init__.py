@@ -3,9 +3,10 @@
 from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, UiAction, Variant, Verb
+from faultlab_operator.faults.roles import get_targets
 from faultlab_operator.faults.stress.resource import StressFault
 from faultlab_operator.faults.stress.stresses import choose, choose_verb, injections
-from faultlab_operator.faults.traced.counters import get_targets, measure, prove
+from faultlab_operator.faults.traced.counters import measure, prove
 
 FAULT: Final = FaultKind(
     resource=StressFault,

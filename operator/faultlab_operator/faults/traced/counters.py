@@ -11,6 +11,7 @@ from faultlab_chaos.contract.wire import InjectionState, PodRef
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import ContainerStatus, FaultResource, TargetedStatus
+from faultlab_operator.faults.roles import get_targets
 from faultlab_operator.faults.traced.failpoints import extract_onsets
 from faultlab_operator.faults.traced.serving import recheck_serving, withdraw_if_missed
 from faultlab_operator.resources.base import Model, StatusName
@@ -77,11 +78,6 @@ class CountedFault(FaultResource):
     def summarize(self, totals: Mapping[str, float]) -> str:
         """Describes the totals of one member."""
         raise NotImplementedError
-
-
-def get_targets(fault: CountedFault) -> frozenset[str]:
-    """Returns the names of the members that were chosen for the fault."""
-    return frozenset(fault.status.targets)
 
 
 def group_targets_by_node(

@@ -15,8 +15,8 @@ from faultlab_embedded.support.classes import FieldSupport
 from faultlab_embedded.support.events import RESOURCES_WITH_UNSUPPORTED_FIELDS
 from faultlab_embedded.support.findings import find_unsupported_fields, get_type_name
 from faultlab_embedded.support.kinds import TYPES
-from faultlab_operator.api import Scenario
 from faultlab_operator.scenario.manifests import build_system_manifest
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support import ROOT
 

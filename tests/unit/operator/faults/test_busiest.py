@@ -4,7 +4,7 @@ import pytest
 
 from faultlab_chaos.contract.metering import Count, Flow, MeterReading, MeterReadings
 from faultlab_operator.core import Key
-from faultlab_operator.faults import busiest
+from faultlab_operator.faults import target_selection
 
 from tests.unit.operator.faults.fakes import NAMESPACE
 from tests.unit.operator.faults.stepping import SteppedLab
@@ -28,7 +28,7 @@ def meters(lab, monkeypatch, reading_of):
             return await post(node, path, body, *more)
         return MeterReadings({pod.name: reading_of(pod.name) for pod in body.pods})
 
-    monkeypatch.setattr(busiest, "MEASURE_S", 0.001)
+    monkeypatch.setattr(target_selection, "BUSIEST_MEASURE_S", 0.001)
     monkeypatch.setattr(lab.agents, "post", answer, raising=False)
     monkeypatch.setattr(lab.agents, "get_address", lambda _node: "127.0.0.1", raising=False)
 
