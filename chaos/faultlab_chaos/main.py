@@ -231,10 +231,6 @@ def split_listen(listen: str) -> tuple[str, int]:
     return host.removeprefix("[").removesuffix("]"), int(port)
 
 
-if __name__ == "__main__":
-    sys.exit(main())
-
-
 @contextmanager
 def fast_imports() -> Iterator[None]:
     """Pauses the garbage collector within the block, because imports leave little garbage to collect.
@@ -248,3 +244,7 @@ def fast_imports() -> Iterator[None]:
     finally:
         gc.freeze()
         gc.enable()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

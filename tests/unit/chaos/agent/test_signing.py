@@ -11,6 +11,7 @@ from faultlab_chaos.contract.cpu import ReadCpu
 from faultlab_chaos.contract.signing import CHALLENGE_HEADER, CHALLENGE_PERIOD_S, Response, Signer
 from faultlab_chaos.contract.wire import InjectionsStatus, Problem
 from faultlab_cli.witness.cluster import WitnessCluster
+from faultlab_operator.faults.errors import AgentError
 
 from tests.support.agents import KEY, NODE, make_verifier, send_signed
 from tests.support.fake_clocks import ManualClock
@@ -85,13 +86,16 @@ async def test_a_changed_request_is_refused(lab, method, path, body):
     assert (await agent.request(method, path, data=body, headers=await sign_unsent(agent))).status == 401
 
 
-async def test_witness_signs_its_requests(lab, monkeypatch):
-    agent = await lab.start()
+async def test_witness_signs_its_requests_and_refuses_another_version(lab, monkeypatch):
     monkeypatch.setattr(server, "read_cpu", lambda *_: Problem("served"))
+    agent = await lab.start()
     monkeypatch.setattr(WitnessCluster, "_key", KEY)
     monkeypatch.setattr(WitnessCluster, "_forward_to_agent", lambda *_: agent.port)
     with WitnessCluster(Mock(), "lab") as cluster:
         assert await cluster.post(NODE, "/v1/cpu", ReadCpu(()), Problem) == Problem("served")
+        monkeypatch.setattr(server, "VERSION", "9.9.9")
+        with pytest.raises(AgentError, match=r"9\.9\.9.*this command"):
+            await cluster.post(NODE, "/v1/cpu", ReadCpu(()), Problem)
 
 
 async def test_neither_the_key_itself_nor_garbage_is_accepted(lab):

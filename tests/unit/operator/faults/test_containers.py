@@ -272,6 +272,7 @@ async def proof(lab: Lab, fault: Any, node: Any) -> Proof:
 async def test_a_kill_is_not_proven_once_the_pod_has_gone_on_answering(silences: int) -> None:
     lab, node = lab_with(pod(LOGS, BARE, init=(SIDECAR,))), Node(6379, silences=silences)
     node.fetch_capabilities = lab.agents.fetch_capabilities  # type: ignore[attr-defined]
+    node.find_version_mismatch = lab.agents.find_version_mismatch  # type: ignore[attr-defined]
     lab.agents = node  # type: ignore[assignment]
     key = Key("ProcessFault", NAMESPACE, "fault")
     spec = fault_of("ProcessFault", action="kill", duration="1m").spec.wire()
