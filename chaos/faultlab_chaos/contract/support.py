@@ -16,7 +16,7 @@ class FaultSupport(msgspec.Struct, frozen=True, rename="camel"):
     state: State
     reason: str = ""
     remedy: str = ""
-    """Empty if the reason includes it, or if the agent is too old to name one."""
+    """Empty if the reason includes it."""
 
 
 class NodeSupport(msgspec.Struct, frozen=True, rename="camel"):

@@ -29,7 +29,7 @@ export class Actions {
   /** `getState` returns the lab's latest state. `namespace` is set if the page shows only that namespace. */
   constructor(private readonly panel: Panel, private readonly getState: () => State, private readonly namespace?: string) {}
 
-  /** Fetches the actions and draws their buttons. An older lab has no actions, and gets no buttons. */
+  /** Fetches the actions and draws their buttons. If the lab refuses the request, there are none. */
   async load(): Promise<void> {
     const response = await fetch("v1/lab/actions").catch(() => undefined);
     if (!response?.ok) return;

@@ -241,6 +241,9 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """The members. User i's home is member i modulo their number, so that every side of a partition has
     clients. A redirect leads a user elsewhere until that member fails it.
     """
+    version: str = __version__
+    """The operator's version. A load of another version does not start. It comes before the settings, so that
+    it is also the first thing refused by a load that does not compare versions."""
     users: int = 20
     workers: int = 1
     """Processes; the users and the rate are divided among them."""
@@ -306,8 +309,6 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """The Scenario's timeouts that concern the load."""
     response_bodies: bool = True
     """False keeps a Scenario's load from sampling error responses."""
-    version: str = __version__
-    """The operator's version. A load of another version does not start."""
 
     @property
     def longest_operation_s(self) -> float:

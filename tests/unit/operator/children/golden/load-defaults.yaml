@@ -48,6 +48,7 @@ data:
           "id": null
         }
       ],
+      "version": "0.6.0",
       "users": 20,
       "workers": 1,
       "arrival": {
@@ -110,8 +111,7 @@ data:
         "requestMs": 2000.0,
         "endpointsMs": {}
       },
-      "responseBodies": true,
-      "version": "0.6.0"
+      "responseBodies": true
     }
 ---
 apiVersion: v1
@@ -138,7 +138,6 @@ metadata:
     traffic.sidecar.istio.io/excludeInboundPorts: '8089'
     config.linkerd.io/skip-inbound-ports: '8089'
 spec:
-  restartPolicy: Never
   terminationGracePeriodSeconds: 5
   automountServiceAccountToken: false
   enableServiceLinks: false
@@ -151,13 +150,23 @@ spec:
     seccompProfile:
       type: RuntimeDefault
   containers:
-  - name: load
+  - securityContext:
+      allowPrivilegeEscalation: false
+      readOnlyRootFilesystem: true
+      runAsNonRoot: true
+      capabilities:
+        drop:
+        - ALL
+      seccompProfile:
+        type: RuntimeDefault
+    name: load
     image: faultlab/faultlab:0.1.0
     imagePullPolicy: Never
     command:
     - faultlab-load
     - --config
     - /config/config.json
+    terminationMessagePolicy: FallbackToLogsOnError
     env:
     - name: POD_NAME
       valueFrom:
@@ -175,15 +184,6 @@ spec:
         memory: 128Mi
       limits:
         memory: 768Mi
-    securityContext:
-      allowPrivilegeEscalation: false
-      readOnlyRootFilesystem: true
-      runAsNonRoot: true
-      capabilities:
-        drop:
-        - ALL
-      seccompProfile:
-        type: RuntimeDefault
     readinessProbe:
       httpGet:
         path: /faultlab/status
@@ -194,7 +194,6 @@ spec:
       timeoutSeconds: 2
       failureThreshold: 3
       successThreshold: 1
-    terminationMessagePolicy: FallbackToLogsOnError
     volumeMounts:
     - name: config
       mountPath: /config
@@ -213,3 +212,4 @@ spec:
   - name: tmp
     emptyDir:
       sizeLimit: 64Mi
+  restartPolicy: Never

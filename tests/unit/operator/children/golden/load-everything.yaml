@@ -48,6 +48,7 @@ data:
           "id": null
         }
       ],
+      "version": "0.6.0",
       "users": 40,
       "workers": 2,
       "arrival": {
@@ -110,8 +111,7 @@ data:
         "requestMs": 2000.0,
         "endpointsMs": {}
       },
-      "responseBodies": true,
-      "version": "0.6.0"
+      "responseBodies": true
     }
 ---
 apiVersion: v1
