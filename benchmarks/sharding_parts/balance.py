@@ -89,10 +89,17 @@ def _nodes(number: int) -> list[NodeSettings]:
     return [NodeSettings(PeerAddress(f"demo-{index}", "127.0.0.1")) for index in range(number)]
 
 
+def split_at_quantiles(sample: Sequence[bytes], shards: int) -> Partitioning:
+    """The split points that a user would write who knows a sample of the keys."""
+    keys = sorted(sample)
+    points = tuple(keys[len(keys) * part // shards].decode() for part in range(1, shards))
+    return Partitioning(type="range", split_points=points)
+
+
 def _ours(partitioning: Partitioning, sampled: bool = False) -> Callable[[Sequence[bytes]], Finder]:
     def finder(before: Sequence[bytes]) -> Finder:
-        sample = before[::100] if sampled else ()
-        return make_initial_map(partitioning, SHARDS, 1, _nodes(1), sample).make_shard_finder()
+        chosen = split_at_quantiles(before[::100], SHARDS) if sampled else partitioning
+        return make_initial_map(chosen, SHARDS, 1, _nodes(1)).make_shard_finder()
 
     return finder
 

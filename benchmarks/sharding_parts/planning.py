@@ -16,6 +16,7 @@ from faultlab.systems.sharding.placement.partition import make_initial_regions, 
 from faultlab.systems.sharding.placement.plan import rebalance
 from faultlab.systems.sharding.placement.shard_map import Node, Shard, ShardMap
 
+from .balance import split_at_quantiles
 from .findings import Figures, Findings
 
 KEYS, SHARDS, NODES, REPLICAS = 1_000_000, 1000, 100, 3
@@ -56,7 +57,9 @@ def _round(partitioning: Partitioning, keys: Sequence[bytes]) -> dict[str, float
         took[step] = time.process_time() - begun
         begun = time.process_time()
 
-    regions = make_initial_regions(partitioning, SHARDS, keys[:10_000])
+    if partitioning.type == "range":
+        partitioning = split_at_quantiles(keys[:10_000], SHARDS)
+    regions = make_initial_regions(partitioning, SHARDS)
     lap("divide")
     store = ShardMap(1, make_token_space(partitioning), regions, {}, nodes)
     loads = Counter(map(store.make_shard_finder(), keys))

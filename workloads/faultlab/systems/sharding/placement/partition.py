@@ -7,7 +7,7 @@ Shards and their groups are numbered from 1. `range` keeps neighbouring keys tog
 settings raise a `PlacementError` that says what to write instead.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from functools import lru_cache
 
 from faultlab.contract.sharding import NodeSettings, Partitioning
@@ -29,17 +29,9 @@ class PlacementError(ValueError):
 
 
 def make_initial_map(
-    partitioning: Partitioning,
-    shards: int,
-    replicas: int,
-    nodes: Sequence[NodeSettings],
-    sample: Iterable[bytes] = (),
+    partitioning: Partitioning, shards: int, replicas: int, nodes: Sequence[NodeSettings]
 ) -> ShardMap:
-    """Returns the map of an empty store; raises PlacementError for impossible settings.
-
-    `sample` are typical keys, from which `range` partitioning takes its split points if none are given.
-    Without a sample they are guessed.
-    """
+    """Returns the map of an empty store; raises PlacementError for impossible settings."""
     if not 1 <= shards <= MAX_GROUPS:
         raise PlacementError(f"shards: {shards}: a store has from 1 to {MAX_GROUPS}; write one of these")
     names = [node.address.name for node in nodes]
@@ -55,7 +47,7 @@ def make_initial_map(
     return ShardMap(
         version=1,
         space=make_token_space(partitioning),
-        regions=make_initial_regions(partitioning, shards, sample),
+        regions=make_initial_regions(partitioning, shards),
         shards={shard: Shard(group=shard, nodes=members) for shard, members in placement.items()},
         nodes=node_records,
         last_shard=shards,
@@ -72,20 +64,15 @@ def make_token_space(partitioning: Partitioning) -> TokenSpace:
     )
 
 
-def make_initial_regions(
-    partitioning: Partitioning, shards: int, sample: Iterable[bytes] = ()
-) -> tuple[Region, ...]:
-    """Returns the initial regions of shards 1 to `shards`; raises PlacementError for invalid settings.
-
-    Range partitioning without split points derives them from the keys in `sample`.
-    """
+def make_initial_regions(partitioning: Partitioning, shards: int) -> tuple[Region, ...]:
+    """Returns the initial regions of shards 1 to `shards`; raises PlacementError for invalid settings."""
     if partitioning.type != "range" and partitioning.split_points:
         raise PlacementError(
             f"splitPoints: they are for `type: range`, not {partitioning.type}; leave them out, or write that"
         )
     match partitioning.type:
         case "range":
-            points = _choose_split_points(partitioning.split_points, shards, sample)
+            points = _choose_split_points(partitioning.split_points, shards)
             return tuple(Region(start, shard) for shard, start in enumerate((b"", *points), 1))
         case "hash":
             return _make_regions([slot * shards // SLOTS + 1 for slot in range(SLOTS)])
@@ -118,10 +105,10 @@ def _make_ring_regions(shards: int, virtual_nodes: int) -> tuple[Region, ...]:
     return _make_regions([int(points.find_owner(slot * width)) for slot in range(SLOTS)])
 
 
-def _choose_split_points(given: Sequence[str], shards: int, sample: Iterable[bytes]) -> list[bytes]:
-    """Returns the split points for `shards` shards: the given ones or else quantiles of `sample`, with more
-    added as needed. Raises PlacementError if the given points are unsorted, repeated, too many or too near
-    each other.
+def _choose_split_points(given: Sequence[str], shards: int) -> list[bytes]:
+    """Returns the split points for `shards` shards: the given ones, and guessed ones as needed.
+
+    Raises PlacementError if the given points are unsorted, repeated, too many or too near each other.
     """
     points = [point.encode() for point in given]
     in_order = sorted({*points} - {b""})
@@ -136,7 +123,7 @@ def _choose_split_points(given: Sequence[str], shards: int, sample: Iterable[byt
             f"splitPoints: {len(points)} of them make {len(points) + 1} shards, not {shards}; write "
             f"`shards: {len(points) + 1}`, or fewer points"
         )
-    all_points = _subdivide(points or find_quantiles(sorted({*sample}), shards), shards)
+    all_points = _subdivide(points, shards)
     if len(all_points) < shards - 1:
         raise PlacementError(
             f"splitPoints: there is no room for {shards} shards between points that are so near each other; "
@@ -165,12 +152,3 @@ def _subdivide(points: Sequence[bytes], shards: int) -> list[bytes]:
             all_points.append(end)
             start = end
     return [common + point for point in all_points]
-
-
-def find_quantiles(keys: Sequence[bytes], parts: int) -> list[bytes]:
-    """Returns the shortest split points that divide sorted, distinct keys into `parts` equal pieces.
-
-    Returns fewer points if there are too few keys.
-    """
-    indexes = sorted({len(keys) * part // parts for part in range(1, parts)} - {0})
-    return [keys[index][: len(common_prefix(keys[index - 1], keys[index])) + 1] for index in indexes]

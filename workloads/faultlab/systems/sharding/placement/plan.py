@@ -10,13 +10,13 @@ first few:
 Each plan continues from the current state, so a new directory leader can resume it.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 import msgspec
 
 from ..mitigator.contract import MoveShard, TransferLeadership
 from .assign import Placement, assign
-from .guess import common_prefix, guess_split_points
+from .guess import guess_split_points
 from .intervals import Intervals
 from .leaders import plan_leader_changes
 from .load_weights import LoadWeights
@@ -30,18 +30,18 @@ def get_placement(shard_map: ShardMap) -> Placement:
 
 
 def rebalance(
-    shard_map: ShardMap, loads: Mapping[ShardId, float] | None = None, replicas: int | None = None
+    shard_map: ShardMap, loads: Mapping[ShardId, float] | None = None
 ) -> tuple[TransferLeadership | MoveShard, ...]:
     """Returns the remaining moves for nodes that joined, are leaving or are gone, least loaded shard first.
 
-    Returns nothing while moves are in progress. `replicas` defaults to the current number. Leader changes are
-    returned only once no shard has to move, because every moved shard gets the best leader anyway.
+    Returns nothing while moves are in progress. Leader changes are returned only once no shard has to move,
+    because every moved shard gets the best leader anyway.
     """
     nodes = {name: node for name, node in shard_map.nodes.items() if not node.leaving}
     if shard_map.moves or not nodes:
         return ()
     old = get_placement(shard_map)
-    new = assign(old, nodes, replicas or max(map(len, old.values()), default=0), old, loads)
+    new = assign(old, nodes, max(map(len, old.values()), default=0), old, loads)
     moves = [MoveShard(shard, names) for shard, names in new.items() if {*names} != {*old[shard]}]
     if moves or all(node.settled for node in nodes.values()):
         return tuple(sorted(moves, key=lambda move: (loads or {}).get(move.shard, 0.0)))
@@ -61,33 +61,12 @@ def mark_settled(shard_map: ShardMap) -> ShardMap:
     return msgspec.structs.replace(shard_map, nodes=nodes)
 
 
-def find_split_token(shard_map: ShardMap, shard: ShardId, sample: Iterable[bytes] = ()) -> bytes | None:
-    """Returns the token in the middle of a shard, at which it can be split; None if it cannot be split.
-
-    With a `sample` of keys, in which each key occurs as often as it was used, the token halves the sample.
-    """
-    find = shard_map.make_shard_finder()
-    tokens = sorted(shard_map.space.token_of(key) for key in sample if find(key) == shard)
-    if tokens and tokens[0] != tokens[-1]:
-        return _find_median_boundary(tokens, shorten=shard_map.space.kind == "keys")
+def find_split_token(shard_map: ShardMap, shard: ShardId) -> bytes | None:
+    """Returns the token in the middle of a shard, at which it can be split; None if it cannot be split."""
     if shard_map.space.kind == "keys":
         return _guess_middle(shard_map.ranges_of(shard))
     slots = [SLOT_TOKENS[slot] for slot, owner in enumerate(shard_map.list_slot_owners()) if owner == shard]
     return slots[len(slots) // 2] if len(slots) > 1 else None
-
-
-def _find_median_boundary(tokens: list[bytes], shorten: bool) -> bytes:
-    """Returns the boundary between two different tokens that divides the sorted `tokens` most evenly.
-
-    With `shorten`, returns the shortest key that is such a boundary.
-    """
-    borders = (index for index in range(1, len(tokens)) if tokens[index - 1] != tokens[index])
-    index = min(borders, key=lambda index: abs(2 * index - len(tokens)))
-    return (
-        tokens[index][: len(common_prefix(tokens[index - 1], tokens[index])) + 1]
-        if shorten
-        else tokens[index]
-    )
 
 
 def _guess_middle(owned: Intervals) -> bytes | None:

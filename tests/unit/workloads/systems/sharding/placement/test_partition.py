@@ -1,6 +1,5 @@
 """The first map: every key has one shard, every shard owns something, and nonsense is refused with advice."""
 
-from collections import Counter
 from itertools import pairwise
 
 import pytest
@@ -65,8 +64,8 @@ def test_a_directory_begins_round_robin():
     assert [region.shard for region in made.regions[:6]] == [1, 2, 3, 4, 1, 2]
 
 
-def starts(way, shards, sample=()):
-    return [region.start.decode() for region in make_initial_map(way, shards, 1, settings(1), sample).regions]
+def starts(way, shards):
+    return [region.start.decode() for region in make_initial_map(way, shards, 1, settings(1)).regions]
 
 
 def ranges(*points):
@@ -84,16 +83,6 @@ def test_missing_split_points_are_guessed_from_digits_and_small_letters():
 
 def test_split_points_that_begin_alike_are_filled_up_with_their_like():
     assert starts(ranges("user:5", "user:7"), 4) == ["", "user:25", "user:5", "user:7"]
-
-
-def test_a_sample_of_keys_is_cut_into_equal_parts():
-    sample = [b"order:%04d" % number for number in range(1000)]
-    made = make_initial_map(ranges(), 8, 1, settings(1), sample)
-    assert set(Counter(map(made.make_shard_finder(), sample)).values()) == {125}
-
-
-def test_a_sample_of_too_few_keys_is_helped_out():
-    assert len(starts(ranges(), 16, [b"a", b"b", b"b"])) == 16
 
 
 @pytest.mark.parametrize(

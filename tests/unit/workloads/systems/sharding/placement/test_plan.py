@@ -164,13 +164,6 @@ def split(store, shard, at):
     return replace(store, regions=reassign_ranges(store.regions, pieces, 99))
 
 
-def test_a_sample_of_keys_is_halved_by_how_often_each_was_used():
-    store = make_initial_map(Partitioning(type="range", split_points=("k",)), 2, 1, settings(1))
-    sample = [b"a", b"b", *[b"item:7"] * 3, b"item:8", b"zebra", b"zoo"]
-    assert find_split_token(store, 1, sample) == b"i"
-    assert find_split_token(store, 1, [b"item:17", b"item:25", b"item:31", b"item:39"]) == b"item:3"
-
-
 def test_what_has_one_token_only_cannot_be_split():
     store = make_initial_map(Partitioning(), 1, 1, settings(1))
     one = replace(
@@ -179,4 +172,4 @@ def test_what_has_one_token_only_cannot_be_split():
     assert find_split_token(one, 1) is None
     assert find_split_token(one, 2) is not None
     keys = make_initial_map(Partitioning(type="range", split_points=("a", "a\0")), 3, 1, settings(1))
-    assert find_split_token(keys, 2, [b"a", b"a"]) is None
+    assert find_split_token(keys, 2) is None
