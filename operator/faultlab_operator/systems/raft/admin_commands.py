@@ -1,6 +1,6 @@
 """Sends commands to members: POSTs to the admin port, authenticated with the cluster's key."""
 
-from typing import Final
+from typing import Final, TypeVar
 
 import aiohttp
 import msgspec
@@ -19,8 +19,7 @@ MAX_TIMEOUT_S: Final = 10.0
 """The limit for a command's timeout, however long the election timeout is."""
 _MIN_ERROR_STATUS: Final = 300
 
-_decode_membership = msgspec.json.Decoder(MembershipReply).decode
-_decode_transfer = msgspec.json.Decoder(TransferReply).decode
+ReplyT = TypeVar("ReplyT")
 
 
 def compute_command_timeout_s(election_timeout_s: float) -> float:
@@ -43,11 +42,7 @@ async def change_membership(
     Raises MemberRefused if another member leads, the token is not accepted or the request is invalid. Raises
     MemberUnreachable if there is no readable reply.
     """
-    body = await _post(http, f"{admin_url}/membership", token, msgspec.json.encode(request), timeout_s)
-    try:
-        return _decode_membership(body)
-    except msgspec.DecodeError as error:
-        raise MemberUnreachable(f"{admin_url}/membership: unreadable answer: {error}") from error
+    return await post_command(http, f"{admin_url}/membership", token, request, MembershipReply, timeout_s)
 
 
 async def transfer_leadership(
@@ -57,28 +52,34 @@ async def transfer_leadership(
 
     Returns the new leader, if known. Raises MemberRefused if the transfer failed, or MemberUnreachable.
     """
-    body = await _post(
-        http, f"{admin_url}/transfer", token, msgspec.json.encode(TransferRequest(to)), timeout_s
-    )
-    try:
-        return _decode_transfer(body).leader
-    except msgspec.DecodeError as error:
-        raise MemberUnreachable(f"{admin_url}/transfer: unreadable answer: {error}") from error
+    url = f"{admin_url}/transfer"
+    return (await post_command(http, url, token, TransferRequest(to), TransferReply, timeout_s)).leader
 
 
-async def _post(http: aiohttp.ClientSession, url: str, token: str, body: bytes, timeout_s: float) -> bytes:
-    """Posts JSON with the token, and returns the reply's body.
+async def post_command(
+    http: aiohttp.ClientSession,
+    url: str,
+    token: str,
+    request: msgspec.Struct,
+    reply: type[ReplyT],
+    timeout_s: float,
+) -> ReplyT:
+    """Posts `request` as JSON with the token, and returns the answer as a `reply`.
 
-    Raises MemberRefused for an error status, and MemberUnreachable if there is no answer.
+    Raises MemberRefused for an error status, and MemberUnreachable if there is no readable answer.
     """
     headers = {KEY_HEADER: token, "Content-Type": "application/json"}
     timeout = aiohttp.ClientTimeout(total=timeout_s)
     try:
-        async with http.post(url, data=body, headers=headers, timeout=timeout) as response:
-            reply = await response.read()
-            if response.status >= _MIN_ERROR_STATUS:
-                raise _to_refusal_error(url, response.status, reply)
-            return reply
+        async with http.post(
+            url, data=msgspec.json.encode(request), headers=headers, timeout=timeout
+        ) as response:
+            body = await response.read()
+        if response.status >= _MIN_ERROR_STATUS:
+            raise _to_refusal_error(url, response.status, body)
+        return msgspec.json.decode(body, type=reply)
+    except msgspec.DecodeError as error:
+        raise MemberUnreachable(f"{url}: unreadable answer: {error}") from error
     except (aiohttp.ClientError, OSError, TimeoutError) as error:
         raise MemberUnreachable(f"{url}: {format_error(error)}") from error
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from faultlab.contract.run import MemberView, find_leader
-from faultlab.contract.sharding import ShardsStatus, StoreSettings
+from faultlab.contract.sharding import SettingsReply, ShardsStatus, StoreSettings
 from faultlab_operator.children.common import compute_digest
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.children.peer_key import PeerKeys
@@ -18,13 +18,15 @@ from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
-from faultlab_operator.systems.sharding.admin_commands import send_settings
+from faultlab_operator.systems.raft.admin_commands import post_command
 from faultlab_operator.systems.sharding.children import build_store_selector
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import build_store_settings, get_ordinal, list_node_names
 
 log = logging.getLogger(__name__)
 
+_TIMEOUT_S: Final = 5.0
+"""The request waits only until the settings are in the directory's log."""
 RESEND_S: Final = 60.0
 """Applied settings are sent again after this long, in case somebody else changed them."""
 SCALING_UP: Final = "ScalingUp"
@@ -120,8 +122,9 @@ class SettingsReconciler:
             return ""
         self._reached.pop(key, None)
         try:
-            reply = await send_settings(
-                self._services.http, admin_url, self._keys.compute_admin_token(key), settings
+            token = self._keys.compute_admin_token(key)
+            reply = await post_command(
+                self._services.http, f"{admin_url}/settings", token, settings, SettingsReply, _TIMEOUT_S
             )
         except (MemberRefused, MemberUnreachable) as error:
             if isinstance(error, MemberRefused) and error.status == _FORBIDDEN:

@@ -26,6 +26,7 @@ from faultlab.runtime.shell import Components, MemberShell
 from faultlab.runtime.ticker import Ticker
 from faultlab.systems.raft.admin_commands import compute_admin_token
 from faultlab.systems.raft.errors import RaftError
+from faultlab.systems.raft.settings import TICKS_PER_HEARTBEAT, tick_s
 from faultlab.systems.raft.storage.errors import StorageError
 from faultlab.systems.raft.storage.store import random_uuid
 from faultlab.systems.sharding.directory.admin_commands import AdminCommands
@@ -34,11 +35,11 @@ from faultlab.systems.sharding.router.endpoints import ClientEndpoint, InfoSecti
 from faultlab.systems.sharding.router.scatter_gather import ScatterGather
 
 from .groups.shared_log import open_shared_log
-from .node import TICKS_PER_HEARTBEAT, NodeHost, ShardNode
+from .node import NodeHost, ShardNode
 from .placement.shard_map import DIRECTORY
 from .replacement import disks
 from .router.topology import compute_cluster_port
-from .settings import check_config, make_log_settings
+from .settings import check_config, make_group_settings, make_log_settings
 from .status import build_status, explain_not_ready
 from .versions import NODE_VERSION
 
@@ -138,8 +139,7 @@ class ShardMember(MemberShell):
             )
             for endpoint in (ClientEndpoint, RedirectingEndpoint)
         )
-        tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
-        ticker = Ticker(tick_s, TICKS_PER_HEARTBEAT, self._node.ticks)
+        ticker = Ticker(tick_s(make_group_settings(config)), TICKS_PER_HEARTBEAT, self._node.ticks)
         servers = {
             self._address.client_port: client_server,
             compute_cluster_port(self._address): cluster_server,

@@ -23,6 +23,7 @@ from faultlab.systems.raft.core.config import CoreConfig
 from faultlab.systems.raft.core.configuration import Configuration, name_of
 from faultlab.systems.raft.kv.store import KeyValueStore
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
+from faultlab.systems.raft.settings import tick_s
 from faultlab.systems.sharding.availability import describe_group
 from faultlab.systems.sharding.cutover_pause import CutoverPause
 from faultlab.systems.sharding.directory.rebalancer import Rebalancer
@@ -70,7 +71,6 @@ from .store.shard_store import FIRST_LOG_VERSION, ShardStore
 from .versions import NODE_VERSION, check_versions
 
 LOAD_CHANNEL = FIRST_CHANNEL + 4
-TICKS_PER_HEARTBEAT = 5
 _GRACE_S = TIMEOUT_S + 1.0
 """How long a group is kept after the map has dropped it."""
 _TICKS_PER_POLL = 10
@@ -117,7 +117,7 @@ class ShardNode:
         self._emitter = emitter
         self._space = make_token_space(config.partitioning)
         self._rule = parse_rule(config.break_rule)
-        self._tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
+        self._tick_s = tick_s(make_group_settings(config))
         self.groups: dict[GroupId, GroupMember] = {}
         self._movers: dict[GroupId, Mover] = {}
         self.maps = MapCache(host.peers.links, config.directory, self._on_new_map)

@@ -15,10 +15,11 @@ from faultlab.sim.simulation import Simulation
 from faultlab.sim.streams import RandomStreams
 from faultlab.sim.trace import Trace
 from faultlab.systems.raft.core.config import CoreConfig
+from faultlab.systems.raft.settings import TICKS_PER_HEARTBEAT
 from faultlab.systems.raft.storage.directories import SNAPSHOTS, list_if_exists
 from faultlab.systems.raft.storage.errors import StorageError
 from faultlab.systems.sharding.groups.shared_log import SharedLog, SharedLogSettings, open_shared_log
-from faultlab.systems.sharding.node import TICKS_PER_HEARTBEAT, NodeHost, ShardNode
+from faultlab.systems.sharding.node import NodeHost, ShardNode
 from faultlab.systems.sharding.placement.shard_map import DIRECTORY, GroupId
 from faultlab.systems.sharding.replacement import disks
 from faultlab.systems.sharding.router.keys import first_key
