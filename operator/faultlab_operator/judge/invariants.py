@@ -21,7 +21,7 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.checks import ByT, Check, Invariant, Measure, Measurement, to_check_outcome
+from faultlab_operator.systems.checks import ByT, Check, Invariant, Measure, Measurement
 from faultlab_operator.systems.contract import Judge, System, SystemRun
 
 MAX_OFFENDING_EVENTS = 20
@@ -120,7 +120,7 @@ def collect_measurements(systems: Iterable[JudgedSystem]) -> dict[str, list[Meas
     measurements: dict[str, list[Measurement]] = {}
     for _, system, system_run in systems:
         for name, check in system.checks.decided_by(Measure).items():
-            measurements.setdefault(name, []).append(Measurement(*check.by.take(system_run)))
+            measurements.setdefault(name, []).append(check.by.take(system_run))
     return measurements
 
 
@@ -153,7 +153,7 @@ def iter_system_runs(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterato
 def _check_events(check: Check[Invariant], events: Sequence[RunEvent]) -> CheckRecord:
     """Runs an invariant over the events, and returns a timed record with any offending events."""
     started = time.perf_counter()
-    outcome = to_check_outcome(check.by.run(events))
+    outcome = check.by.run(events)
     elapsed_ms = (time.perf_counter() - started) * 1000
     proof = outcome.violation.proof[:MAX_OFFENDING_EVENTS] if outcome.violation else ()
     return convert_outcome_to_record(

@@ -7,7 +7,7 @@ take what they know about a check from its declaration.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, Literal, NamedTuple, TypeVar
+from typing import Generic, Literal, NamedTuple, TypeVar
 
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure, Unit
@@ -60,25 +60,13 @@ class Measurement(NamedTuple):
     figures: tuple[Figure, ...] = ()
 
 
-CheckReturn = CheckOutcome | tuple[int, tuple[str, Sequence[Any]] | None]
-"""A `CheckOutcome`, or a plain tuple of its first two fields."""
-
-
-def to_check_outcome(returned: CheckReturn) -> CheckOutcome:
-    """Converts a check function's plain tuple to a `CheckOutcome`. A `CheckOutcome` is returned as it is."""
-    if isinstance(returned, CheckOutcome):
-        return returned
-    checked, violation = returned
-    return CheckOutcome(checked, None if violation is None else Violation(*violation))
-
-
 class Invariant(NamedTuple):
     """Decides a check from the members' events. It runs in every run, once for each component of the system.
 
     A violation is proof, even in a run that is otherwise invalid.
     """
 
-    run: Callable[[Sequence[RunEvent]], CheckReturn]
+    run: Callable[[Sequence[RunEvent]], CheckOutcome]
     """The pure function that decides the check."""
     again: Callable[[Sequence[Event], Judge], CheckRecord] | None = None
     """A second function that decides the same question from the history that the members wrote.
@@ -100,14 +88,14 @@ class OfHistory(NamedTuple):
     A violation is proof, even in a run that is otherwise invalid.
     """
 
-    run: Callable[[SystemRun], CheckReturn]
+    run: Callable[[SystemRun], CheckOutcome]
     """The pure function that decides the check."""
 
 
 class Measure(NamedTuple):
     """Decides a check by a number, which a scenario bounds: `{check: NAME, atMost: "1.25"}`."""
 
-    take: Callable[[SystemRun], Measurement | tuple[float | None, str]]
+    take: Callable[[SystemRun], Measurement]
     """The pure function that measures the number."""
     of_load: bool = True
     """Whether the measurement needs a load."""

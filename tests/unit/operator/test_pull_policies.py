@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
-from faultlab_operator.api import LoadTest
 from faultlab_operator.core import Settings
 from faultlab_operator.core.images import DEFAULT_IMAGE, PullPolicies
 from faultlab_operator.loads.pod import build_load_children
+from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support.polling import until

@@ -19,18 +19,15 @@ in time ends when its lease did, since from then on nobody relies on it. The oth
 A client is one process at the lock and other processes for everything else, because a late write is answered
 after its tenure is over.
 
-The guard's events, whose facts are in `faultlab.contract.facts.locks`, with the `detail` that readers of
-earlier releases take:
+The guard's events, whose facts are in `faultlab.contract.facts.locks`:
 
-- `Overlap`, `LOCK SECOND FIRST`: a holder entered while another was inside with a valid lease.
-- `OverlapEnded`, the same detail: one of the two has left, or its lease has run out.
-- `StaleWrite`, `LOCK WRITER LATEST accepted|refused`: a write arrived after a later holder had entered.
-- `Evidence`, an `Evidence` as JSON: follows each `Overlap` and `StaleWrite`.
+- `Overlap`: a holder entered while another was inside with a valid lease.
+- `OverlapEnded`: one of the two has left, or its lease has run out.
+- `StaleWrite`: a write arrived after a later holder had entered.
+- `Evidence`: follows each `Overlap` and `StaleWrite`.
 - `LockRecovered`: a client got a lock that had been unavailable. Only clients without a history report that.
 - `HolderReturned`: a client that never left its last tenure, as after a kill, holds the lock again.
 - `TokensRestarted`: a lock's servers have lost their data, and give out low tokens again.
-
-Runs recorded by older releases have neither `OverlapEnded` nor `Evidence`.
 """
 
 from typing import Final, NamedTuple
@@ -70,20 +67,6 @@ def parse_tenure_owner(tenure: str) -> tuple[str, int]:
     pod, _, rest = tenure.partition("/")
     client = rest.partition("-")[0]
     return pod, int(client) if client.isdecimal() else 0
-
-
-class Evidence(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """Details of an overlap or a stale write that only the guard knows."""
-
-    about: str
-    """The `detail` of that event."""
-    lease_left_ms: int | None = None
-    """The remaining lease of the earlier holder; negative once the lease has run out, None if the guard does
-    not know it."""
-    before: str | None = None
-    """The fenced register's value before a stale write."""
-    after: str | None = None
-    highest_token: int | None = None
 
 
 class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

@@ -12,7 +12,7 @@ from faultlab_operator.judge.checks.outcomes import (
 )
 from faultlab_operator.judge.linearizability import MAX_EVIDENCE, serialize_operation
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.systems.checks import OfHistory, to_check_outcome
+from faultlab_operator.systems.checks import OfHistory
 
 
 def run_system_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -31,7 +31,7 @@ def run_system_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
         if check is None or measured.record.system_under_load not in ("", system_name):
             continue
         started = time.perf_counter()
-        outcome = to_check_outcome(check.by.run(system_run))
+        outcome = check.by.run(system_run)
         elapsed_ms = (time.perf_counter() - started) * 1000
         proof = outcome.violation.proof if outcome.violation else ()
         operations = [

@@ -7,8 +7,8 @@ import pytest
 
 from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab_chaos.contract import grudges
-from faultlab_operator.api import NetworkPartitionSpec
 from faultlab_operator.faults.errors import NotYet, Refusal
+from faultlab_operator.faults.partition.resource import NetworkPartitionSpec
 from faultlab_operator.faults.partition.selection import Selection, select
 from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import Members, members_of
