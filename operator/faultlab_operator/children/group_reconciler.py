@@ -21,7 +21,7 @@ from faultlab_operator.children.reconciler import (
 )
 from faultlab_operator.children.roller import roll_out
 from faultlab_operator.children.status_types import ConditionValue
-from faultlab_operator.common.readiness import find_data_loss_exit, is_pod_ready
+from faultlab_operator.common.readiness import describe_refused_config, find_data_loss_exit, is_pod_ready
 from faultlab_operator.core import Key
 from faultlab_operator.errors import Blocked
 from faultlab_operator.kube.conditions import has_condition, set_condition
@@ -112,9 +112,7 @@ class GroupReconciler(BaseReconciler[Group]):
             for name, role in map_members_to_roles(key.name, plan.roles).items()
         ]
         ready = (
-            blocker
-            or self._describe_data_loss(group, plan, members)
-            or self._compute_ready_condition(members)
+            blocker or self._describe_refusal(group, plan, members) or self._compute_ready_condition(members)
         )
         leader = find_leader(views)
         return GroupStatus(
@@ -149,18 +147,20 @@ class GroupReconciler(BaseReconciler[Group]):
             return Member(name=name, role=role, reachable=pod_ready, ready=pod_ready)
         return member.model_copy(update={"ready": member.ready and pod_ready})
 
-    def _describe_data_loss(self, group: Group, plan: Plan, members: list[Member]) -> ConditionValue | None:
-        """Returns the Ready condition if a member refuses to run without its data, and otherwise None.
+    def _describe_refusal(self, group: Group, plan: Plan, members: list[Member]) -> ConditionValue | None:
+        """Returns the Ready condition if a member refuses its configuration or lacks its data, or else None.
 
-        A member beside a server is left out, because it can copy its data from the others.
+        A member beside a server can copy its data from the others.
         """
         metadata = group.metadata
         roles = map_members_to_roles(metadata.name, plan.roles)
         for member in members:
-            if member.reachable or plan.role(roles[member.name]).server is not None:
-                continue
             pod = get_own_pod(self._services.cache, metadata.namespace, member.name, metadata.uid)
-            if pod is not None and find_data_loss_exit(pod) is not None:
+            if member.reachable or pod is None:
+                continue
+            if advice := describe_refused_config(pod):
+                return False, "MembersNotReady", f"{member.name} is not ready: {advice}"
+            if plan.role(roles[member.name]).server is None and find_data_loss_exit(pod) is not None:
                 advice = f"restore its volume, or delete this {group.kind_name} and apply it again"
                 return False, "DataLost", f"{member.name} has lost its data and cannot rejoin: {advice}"
         return None

@@ -21,7 +21,7 @@ from typing import Any, Final, Literal, TypeVar
 from faultlab_kube.objects import get_labels, get_status
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.pod_problems import find_readiness_loss_time
-from faultlab_operator.common.readiness import is_pod_ready
+from faultlab_operator.common.readiness import describe_refused_config, is_pod_ready
 from faultlab_operator.common.times import parse_time
 
 STUCK_AFTER_S: Final = 60.0
@@ -107,8 +107,10 @@ def pick_next_to_restart(members: Sequence[MemberT], leader: str | None, now: da
 def _is_running(pod: Mapping[str, Any]) -> bool:
     """Returns whether all the pod's containers run, or some do and the pod has been Ready.
 
-    A database goes on serving while the agent beside it restarts.
+    A database goes on serving while the agent beside it restarts. An agent that refuses its command or
+    its configuration never comes back, and the other agents would elect a leader without its data.
     """
     containers = get_status(pod).get("containerStatuses") or ()
     running = ["running" in (container.get("state") or {}) for container in containers]
-    return any(running) and (all(running) or find_readiness_loss_time(pod) is not None)
+    is_restarting = find_readiness_loss_time(pod) is not None and not describe_refused_config(pod)
+    return any(running) and (all(running) or is_restarting)

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from faultlab.contract.member import EXIT_DATA
+from faultlab.contract.member import EXIT_CONFIG, EXIT_DATA
 from faultlab_kube.objects import get_status
 
 
@@ -28,8 +28,20 @@ def get_last_termination(status: Mapping[str, Any]) -> Mapping[str, Any] | None:
 
 def find_data_loss_exit(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Returns the container's last termination if it was for lack of data, and otherwise None."""
+    return _find_exit(pod, EXIT_DATA)
+
+
+def describe_refused_config(pod: Mapping[str, Any]) -> str:
+    """Returns advice if an unready member last ended because it refused its configuration, or else ""."""
+    if is_pod_ready(pod) or _find_exit(pod, EXIT_CONFIG) is None:
+        return ""
+    return "it refuses its configuration (see its log); if spec.image is older than the operator, remove it"
+
+
+def _find_exit(pod: Mapping[str, Any], code: int) -> Mapping[str, Any] | None:
+    """Returns a container's last termination if it had this exit code, and otherwise None."""
     for container in get_status(pod).get("containerStatuses") or ():
         ended = get_last_termination(container)
-        if ended is not None and ended.get("exitCode") == EXIT_DATA:
+        if ended is not None and ended.get("exitCode") == code:
             return ended
     return None

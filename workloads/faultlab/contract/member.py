@@ -16,6 +16,8 @@ RaftRole = Literal["follower", "preCandidate", "candidate", "leader"]
 
 ReadMode = Literal["linearizable", "lease", "follower", "stale"]
 
+EXIT_CONFIG = 2
+"""A member refuses its configuration or its command line."""
 EXIT_DATA = 65
 """EX_DATAERR of sysexits.h: a member's acknowledged state is missing or corrupt.
 

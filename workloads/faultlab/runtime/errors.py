@@ -2,6 +2,8 @@
 
 from typing import ClassVar
 
+from faultlab.contract.member import EXIT_CONFIG
+
 
 class MemberError(Exception):
     """Anything that ends a member process; the message says what to do."""
@@ -12,7 +14,7 @@ class MemberError(Exception):
 class ConfigError(MemberError):
     """The configuration or the command line is wrong."""
 
-    exit_code: ClassVar[int] = 2
+    exit_code: ClassVar[int] = EXIT_CONFIG
 
 
 class ListenError(MemberError):

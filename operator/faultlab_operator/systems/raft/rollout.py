@@ -13,6 +13,7 @@ from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_kube.objects import get_status
 from faultlab_operator.children.rollout import MemberPod, observe_pod
+from faultlab_operator.common.readiness import describe_refused_config
 from faultlab_operator.systems.raft.summary import summarize
 
 MAX_LAG_ENTRIES: Final = 1000
@@ -66,6 +67,8 @@ def find_awaited_member(members: Sequence[RolloutMember]) -> RolloutMember | Non
 
 def describe_pod_error(pod: Mapping[str, Any]) -> str:
     """Returns why the pod's container is waiting, or why it cannot be scheduled; empty if neither."""
+    if advice := describe_refused_config(pod):
+        return advice
     status = get_status(pod)
     for container in status.get("containerStatuses") or ():
         waiting = (container.get("state") or {}).get("waiting") or {}

@@ -98,6 +98,11 @@ def test_a_server_is_left_running_while_the_container_beside_it_restarts() -> No
     assert pick(pod("old", RUNNING, CRASHING, was_ready=True), ready("old"), ready("old")) is None
 
 
+def test_servers_whose_agents_refuse_their_command_are_replaced_together() -> None:
+    refusing = pod("old", RUNNING, {"terminated": {"exitCode": 2}}, was_ready=True)
+    assert pick(refusing, refusing, pod("new", RUNNING)) == "1"
+
+
 def test_unready_nodes_that_may_still_serve_some_shards_wait_for_those_that_are_down() -> None:
     unready = pod("old", RUNNING, was_ready=True)
     assert pick(pod("new", CRASHING), pod("new", CRASHING), unready, unready) is None

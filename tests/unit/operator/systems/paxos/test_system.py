@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from faultlab.contract.group import GroupConfig
-from faultlab.contract.member import EXIT_DATA
+from faultlab.contract.member import EXIT_CONFIG, EXIT_DATA
 from faultlab.contract.run import RunEvent
 from faultlab.runtime.hosted.settings import check_config
 from faultlab.systems.paxos.system import SYSTEM
@@ -51,20 +51,28 @@ async def test_a_group_becomes_ready_with_a_pod_for_each_member_that_its_program
         assert check_config(SYSTEM, config, name).name == name
 
 
-async def test_a_member_that_has_lost_its_data_is_named_with_what_to_do(lab: Lab) -> None:
+@pytest.mark.parametrize(
+    ("exit_code", "reason", "advice"),
+    [(EXIT_DATA, "DataLost", "delete this PaxosGroup"), (EXIT_CONFIG, "MembersNotReady", "spec.image")],
+)
+async def test_a_member_that_refuses_to_run_is_named_with_what_to_do(
+    lab: Lab, exit_code: int, reason: str, advice: str
+) -> None:
     lab.apply("PaxosGroup", "demo", {"acceptors": 3})
     await until(lambda: lab.condition("PaxosGroup", "demo", "Ready").get("status") == "True")
     container = {
         "name": "member",
         "state": {"waiting": {"reason": "CrashLoopBackOff"}},
-        "lastState": {"terminated": {"exitCode": EXIT_DATA}},
+        "lastState": {"terminated": {"exitCode": exit_code}},
     }
 
-    lab.set_pod_status("demo-acceptor-1", {"podIP": None, "podIPs": None, "containerStatuses": [container]})
+    unready = {"podIP": None, "podIPs": None, "conditions": [{"type": "Ready", "status": "False"}]}
+    lab.set_pod_status("demo-acceptor-1", unready | {"containerStatuses": [container]})
 
-    await until(lambda: lab.condition("PaxosGroup", "demo", "Ready").get("reason") == "DataLost")
-    message = lab.condition("PaxosGroup", "demo", "Ready")["message"]
-    assert_mentions(message, "demo-acceptor-1", "delete this PaxosGroup")
+    await until(lambda: advice in lab.condition("PaxosGroup", "demo", "Ready").get("message", ""))
+    ready = lab.condition("PaxosGroup", "demo", "Ready")
+    assert ready["reason"] == reason
+    assert_mentions(ready["message"], "demo-acceptor-1")
 
 
 async def test_who_agreed_on_something_cannot_be_changed(lab: Lab) -> None:
