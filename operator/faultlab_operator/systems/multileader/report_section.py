@@ -1,22 +1,27 @@
-"""A MultiLeaderStore's section of a report: the conflicting writes, and what became of each."""
+"""A MultiLeaderStore's section of a report: the conflicting writes, and what became of each.
 
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Final
+It also compares the counters at the end of a run with the increments that clients sent.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final, Literal, NamedTuple
 
 from faultlab.checker.consistency.steps import abbreviate_value
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import ReplicaState
-from faultlab.contract.run import TableRecord
+from faultlab.contract.facts.stores import ConflictingWrite as Write
+from faultlab.contract.facts.stores import Conflicts
+from faultlab.contract.run import RunEvent, TableRecord
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, SystemRun
-from faultlab_operator.systems.multileader.conflicts import ConflictOutcome, Resolution, resolve_conflicts
-from faultlab_operator.systems.multileader.counters import CounterTotals, compute_counter_totals
 from faultlab_operator.systems.replicas import count_sibling_reads, describe_partition_writes, is_expected
+
+Resolution = Literal["won", "lost", "kept", "merged"]
 
 MAX_ROWS: Final = 3000
 _OUTCOMES: Final[Mapping[Resolution, str]] = {
@@ -25,6 +30,98 @@ _OUTCOMES: Final[Mapping[Resolution, str]] = {
     "kept": "kept as siblings",
     "merged": "merged",
 }
+
+
+class CounterTotals(NamedTuple):
+    """The final values of a run's counters, beside the increments that clients sent."""
+
+    keys: int
+    total: int
+    """The sum of the counters' final values."""
+    acknowledged: int
+    unknown: int
+    """Increments that may or may not have happened."""
+
+
+def compute_counter_totals(operations: Sequence[Operation]) -> CounterTotals | None:
+    """Returns the sum of the final counters, with the numbers of acknowledged and unknown increments.
+
+    Returns None without increments, or unless every counter was read after the last write and those reads
+    agree.
+    """
+    keys: set[str | None] = set()
+    acknowledged = unknown = quiet_ns = 0
+    for op in operations:
+        if op.is_write:
+            quiet_ns = max(quiet_ns, op.completed or op.start)
+        if op.f == "incr":
+            keys.add(op.key)
+            acknowledged += op.outcome == "ok"
+            unknown += op.outcome == "info"
+    if not keys:
+        return None
+    final: dict[str | None, dict[str | None, int]] = defaultdict(dict)
+    for op in operations:
+        if op.key in keys and not op.is_write and op.outcome == "ok" and op.start > quiet_ns:
+            final[op.key][op.last_member] = int(op.result or 0)
+    values = [set(final[key].values()) for key in keys]
+    if any(len(key_values) != 1 for key_values in values):
+        return None
+    return CounterTotals(len(keys), sum(key_values.pop() for key_values in values), acknowledged, unknown)
+
+
+class ConflictOutcome(NamedTuple):
+    """What became of a conflicting write."""
+
+    write: Write
+    outcome: Resolution
+    rivals: tuple[str, ...]
+    """The sites that had written its key by the time it arrived."""
+    winner: Write | None = None
+    """The write that displaced this one, if it lost."""
+
+
+def resolve_conflicts(events: Iterable[RunEvent], conflicts: str) -> list[ConflictOutcome]:
+    """Returns the outcome of each conflicting write, in order of timestamp.
+
+    `conflicts` is the store's setting.
+    """
+    rivals: dict[Write, set[str]] = defaultdict(set)
+    for event, reported in with_facts(events, Conflicts):
+        for write in reported.writes:
+            rivals[write].add(event.subject or "")
+    by_key: dict[str, list[Write]] = defaultdict(list)
+    for write in sorted(rivals, key=lambda write: -write.timestamp):
+        by_key[write.key].append(write)
+    outcomes: list[ConflictOutcome] = []
+    for key_writes in by_key.values():
+        for write, outcome, winner in _resolve_key(key_writes, conflicts):
+            outcomes.append(ConflictOutcome(write, outcome, tuple(sorted(rivals[write])), winner))
+    return sorted(outcomes, key=lambda fate: fate.write.timestamp)
+
+
+def _resolve_key(
+    newest_first: list[Write], conflicts: str
+) -> Iterator[tuple[Write, Resolution, Write | None]]:
+    """Yields (write, resolution, winner) for the conflicting writes of one key.
+
+    With last-writer-wins, the final value was based on an earlier write, that write on another, and so on.
+    The writes on this chain won, and those that it skips are lost.
+    """
+    type_winner = min(newest_first, key=lambda write: write.type)  # As the sites decide between data types.
+    winner = None
+    for write in newest_first:
+        if write.type != type_winner.type:
+            yield write, "lost", type_winner
+        elif write.type != "value":
+            yield write, "merged", None
+        elif conflicts == "keepBoth":
+            yield write, "kept", None
+        elif winner is not None and write.timestamp > winner.base:
+            yield write, "lost", winner
+        else:
+            winner = write
+            yield write, "won", None
 
 
 def build_report_section(run: SystemRun) -> ReportSection:

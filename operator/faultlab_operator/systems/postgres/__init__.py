@@ -5,16 +5,34 @@ from typing import TYPE_CHECKING, Final
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.stores import Fencing
 from faultlab.contract.run import RunEvent
+from faultlab.contract.web_ui.drawing import Drawing, Key
 from faultlab_operator.systems.contract import Checks, Display, LoadProfile, SystemReconciler
 from faultlab_operator.systems.group import group_system
 from faultlab_operator.systems.postgres.checks import CHECKS
-from faultlab_operator.systems.postgres.drawing import DRAWING
 from faultlab_operator.systems.postgres.plan import ROLE, build_plan
 from faultlab_operator.systems.postgres.report_section import build_report_section
 from faultlab_operator.systems.postgres.resource import ReplicatedStore
 
 if TYPE_CHECKING:
     from faultlab_operator.services import Services
+
+DRAWING: Final = Drawing(
+    picture="postgres",
+    legend=(
+        Key("request", "dot", "good"),
+        Key("replication", "dot", "main"),
+        Key("refused or lost", "ring", "bad"),
+        Key("A crown: the server takes writes."),
+    ),
+    help=(
+        "Each circle is a PostgreSQL server. One of them (the crown) takes the writes, and the replicas "
+        "replay its log. Below each is the number of write transactions in its log.",
+        "Whether a write waits for a replica, and whether a replica takes over from a silent leader, "
+        "depends on the store's settings. By default neither happens.",
+        "Nothing gets through where a line is red. Two crowns are a split brain: both servers take writes, "
+        "and the bars show how many each has that the other lacks.",
+    ),
+)
 
 
 def _create_reconciler(services: "Services") -> SystemReconciler:

@@ -1,26 +1,31 @@
 """Reconciles a RaftCluster: applies its children, follows and rolls its members, and writes its status."""
 
-from collections.abc import Mapping
+import logging
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from faultlab.contract.member import RaftStatus
+from faultlab.contract.run import MemberView
 from faultlab_kube.objects import get_status
 from faultlab_operator.children.apply import REAPPLY_S, follow_pods, get_replicas
 from faultlab_operator.children.opt_in import read_opted_in
 from faultlab_operator.children.ownership import list_own_pods
+from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.reconciler import (
     CHILD_REFUSED,
     BaseReconciler,
     Prerequisites,
     block_on_refusal,
 )
-from faultlab_operator.children.rollout import get_update_revision
+from faultlab_operator.children.roller import restart_member
+from faultlab_operator.children.rollout import get_update_revision, pick_next_to_restart
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
-from faultlab_operator.errors import BadSpec, Blocked
+from faultlab_operator.errors import BadSpec, Blocked, MemberRefused, MemberUnreachable
 from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.services import Services
+from faultlab_operator.systems.raft.admin_commands import compute_command_timeout_s, transfer_leadership
 from faultlab_operator.systems.raft.children import (
     USERS_KEY,
     build_raft_children,
@@ -36,16 +41,78 @@ from faultlab_operator.systems.raft.membership import (
     derive_membership_events,
 )
 from faultlab_operator.systems.raft.resource import RaftCluster
-from faultlab_operator.systems.raft.roller import RolloutController
-from faultlab_operator.systems.raft.rollout import observe_members
+from faultlab_operator.systems.raft.rollout import RolloutMember, observe_members, pick_successor
 from faultlab_operator.systems.raft.status import build_cluster_status, derive_rollout_event, is_rolled_out
-from faultlab_operator.systems.raft.summary import summarize
+from faultlab_operator.systems.raft.summary import ClusterSummary, summarize
 from faultlab_operator.systems.raft.validation import find_spec_problem
 
 NOT_READY_REQUEUE_S: Final = 1.0
 """The requeue delay while waiting; changes trigger a reconcile sooner."""
 CHANGE_POLL_S: Final = 0.5
 """The poll interval during a membership change, whose steps wait for each other."""
+log = logging.getLogger(__name__)
+
+Pods = Callable[[], Sequence[Mapping[str, Any]]]
+
+
+class RolloutController:
+    """Restarts the members that run an outdated template, one at a time and the leader last."""
+
+    def __init__(self, services: Services, keys: PeerKeys) -> None:
+        self._services = services
+        self._keys = keys
+        self._restarted: dict[Key, str] = {}
+        """The uid of the pod that was deleted last, which the cache may briefly still show unchanged."""
+
+    def forget(self, key: Key) -> None:
+        """Drops the record of which of the cluster's pods was restarted last."""
+        self._restarted.pop(key, None)
+
+    async def restart_next(
+        self, key: Key, cluster: RaftCluster, names: Sequence[str], revision: str, pods: Pods
+    ) -> None:
+        """Deletes the pod of one outdated member, if a fresh poll shows that this is safe, and posts an
+        Event. A leader is first asked to hand over. Raises KubeError.
+        """
+        now = self._services.clock.now()
+
+        def observe(views: Mapping[str, MemberView]) -> tuple[ClusterSummary, tuple[RolloutMember, ...]]:
+            return summarize(views), observe_members(names, pods(), revision, views)
+
+        summary, members = observe(self._services.members.get_views(key))
+        if pick_next_to_restart(members, summary.leader, now) is None:
+            return
+        # Polled statuses may be seconds old, and this decision needs current ones.
+        summary, members = observe(await self._services.members.refresh(key))
+        member = pick_next_to_restart(members, summary.leader, now)
+        if member is None or self._restarted.get(key) == member.uid:
+            return
+        handed_over = ""
+        if member.name == summary.leader:
+            handed_over = await self._transfer_leadership(key, cluster, member, members)
+        # Delete it at once: a member of higher priority would soon get the leadership back.
+        await restart_member(self._services, key, cluster.metadata.uid, member, handed_over)
+        self._restarted[key] = member.uid
+
+    async def _transfer_leadership(
+        self, key: Key, cluster: RaftCluster, leader: RolloutMember, members: Sequence[RolloutMember]
+    ) -> str:
+        """Transfers leadership to a member that needs no restart, and describes the result.
+
+        If the transfer fails, the leader is restarted anyway, which costs an election.
+        """
+        to = pick_successor(members, leader, cluster.spec.leader_priority)
+        admin_url = self._services.members.get_admin_url(key, leader.name)
+        if to is None or admin_url is None:
+            return ""
+        timeout_s = compute_command_timeout_s(cluster.spec.election_timeout.ms / 1000)
+        try:
+            token = self._keys.compute_admin_token(key)
+            new_leader = await transfer_leadership(self._services.http, admin_url, token, to.name, timeout_s)
+        except (MemberRefused, MemberUnreachable) as error:
+            log.info("%s: %s did not hand over: %s", key, leader.name, error)
+            return f", though it did not hand over: {error}"
+        return f", after {new_leader or to.name} has taken over"
 
 
 class RaftClusterReconciler(BaseReconciler[RaftCluster]):

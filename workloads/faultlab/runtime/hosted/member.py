@@ -5,7 +5,8 @@ import logging
 import random
 import secrets
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
@@ -13,7 +14,7 @@ import msgspec
 
 from faultlab import __version__
 from faultlab.contract.facts.common import ReplicaState
-from faultlab.contract.group import GroupConfig, GroupStatus
+from faultlab.contract.group import GroupConfig, GroupMember, GroupStatus
 from faultlab.contract.web_ui import REPLICA_FIELDS, REPLICA_STATE
 
 from ..clock import SystemClock
@@ -32,14 +33,13 @@ from ..resp.handler import CommandSpec, Kind, Slot
 from ..resp.server import RespServer
 from ..shell import Components, MemberShell
 from ..ticker import Ticker
-from .calls import DriverCalls
 from .event_recorder import EventRecorder
 from .node import Host, HostedNode, encode_request
-from .protocol import Event, MemberContext
+from .protocol import Call, CallResult, Event, MemberContext
 from .settings import check_config, group_members_by_role
 from .signing import Signer
 from .storage import Storage
-from .system import HostedSystem
+from .system import Driver, HostedSystem
 from .table import Table
 
 if TYPE_CHECKING:
@@ -53,6 +53,48 @@ _MAX_CATCH_UP_TICKS = 5
 _CHECKPOINT_S = 0.5
 _HEARTBEAT_S = 0.1
 _SLOW_LINKS = LinkTimes(connect_s=0.2, silence_s=1.0, check_s=0.05, welcome_s=2.0)
+
+
+class DriverCalls:
+    """Runs each call as a task, for at most the system's `patience_s`."""
+
+    def __init__(self, system: HostedSystem, members: Iterable[GroupMember]) -> None:
+        self._timeout_s = system.patience_s
+        self._factories = {
+            member.name: partial(system.drivers[member.role], member)
+            for member in members
+            if member.role in system.drivers
+        }
+        self._drivers: dict[str, Driver] = {}
+        """Made on first use, so that a member loads only the libraries that it needs."""
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def start(self, call: Call, done: Callable[[CallResult], None]) -> None:
+        """Sends the call's command to its server in a background task.
+
+        `done` gets the result, error or timeout.
+        """
+        task = asyncio.create_task(self._run(call, done))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def close(self) -> None:
+        """Cancels the calls in flight and closes the drivers."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await asyncio.gather(*(driver.close() for driver in self._drivers.values()), return_exceptions=True)
+
+    async def _run(self, call: Call, done: Callable[[CallResult], None]) -> None:
+        """Executes a call with its server's driver, and passes the result, error or timeout to `done`."""
+        try:
+            if call.to not in self._drivers:
+                self._drivers[call.to] = self._factories[call.to]()
+            async with asyncio.timeout(self._timeout_s):
+                result = call.returned(await self._drivers[call.to].execute(call.command))
+        except Exception as error:
+            result = call.failed(error)
+        done(result)
 
 
 class HostedMember(MemberShell):

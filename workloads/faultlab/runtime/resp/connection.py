@@ -7,9 +7,10 @@ replies. As in Redis, a client with more than MAX_OUTPUT_BYTES of pending replie
 """
 
 import asyncio
+import time
 from collections import deque
 from functools import partial
-from typing import Protocol, cast
+from typing import Final, Protocol, cast
 
 from faultlab.contract.addresses import format_host_port
 from faultlab.runtime.resp.client_state import ClientState
@@ -21,7 +22,6 @@ from .encoder import Result, Versioned, encode, encode_meta, error_line
 from .handler import CommandSpec, Kind, PerConnection, Shape, Slot
 from .parser import MAX_REQUEST_BYTES, RequestParser
 from .shapes import ShapedSlot, get_reply_shape
-from .timing import TIMING_INTERVAL, TimedSlot
 from .transaction import (
     EXEC_ABORT,
     NOT_INSIDE,
@@ -50,6 +50,24 @@ Beyond it a pipeline of writes that may overtake each other is drained before it
 """
 _READ_AHEAD_BYTES = 64 * 1024
 """A stalled connection buffers this much before its socket is no longer read."""
+TIMING_INTERVAL: Final = 17
+"""One in this many requests of a connection is timed. Prime, so that alternating patterns are covered."""
+
+
+class TimedSlot:
+    """A reply slot that measures the time from the complete request to its result."""
+
+    __slots__ = ("_began_s", "_durations", "_slot")
+
+    def __init__(self, slot: Slot, durations: DurationHistogram) -> None:
+        self._slot = slot
+        self._durations = durations
+        self._began_s = time.perf_counter()
+
+    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
+        """Records the request's duration and passes the result on."""
+        self._durations.observe(time.perf_counter() - self._began_s)
+        self._slot.resolve(result, member, term)
 
 
 class Server(ServerInfo, Protocol):

@@ -17,7 +17,7 @@ from faultlab_operator.members.changes import ChangeDetector
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.existing.poller import ExternalStatus
-from faultlab_operator.systems.existing.redis_cluster import add_cluster_state
+from faultlab_operator.systems.existing.redis import add_cluster_state
 from faultlab_operator.systems.existing.resource import ExistingSystem
 from faultlab_operator.systems.existing.selection import ExternalPod
 from faultlab_operator.systems.existing.server_status import ServerStatus, Shard

@@ -9,8 +9,8 @@ from faultlab.contract.shop import Books, Entry, OrderRow
 from faultlab.history.operations import Operation
 from faultlab_operator.report.glossary import render_glossary
 from faultlab_operator.systems.contract import SystemRun
+from faultlab_operator.systems.shop import GLOSSARY
 from faultlab_operator.systems.shop.checks import CHECKS
-from faultlab_operator.systems.shop.glossary import GLOSSARY
 from faultlab_operator.systems.shop.report_section import build_report_section
 
 JUDGES = {check.name: check for check in CHECKS}

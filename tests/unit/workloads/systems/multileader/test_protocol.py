@@ -14,8 +14,11 @@ from faultlab.systems.multileader.system import SYSTEM
 from faultlab_operator.report.sections import render_tables
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.multileader import build_plan
-from faultlab_operator.systems.multileader.conflicts import resolve_conflicts
-from faultlab_operator.systems.multileader.report_section import build_report_section, check_no_conflicts
+from faultlab_operator.systems.multileader.report_section import (
+    build_report_section,
+    check_no_conflicts,
+    resolve_conflicts,
+)
 from faultlab_operator.systems.multileader.resource import MultiLeaderStoreSpec
 
 from tests.support.sentences import Mentioning, assert_mentions

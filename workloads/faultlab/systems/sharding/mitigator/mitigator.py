@@ -94,7 +94,7 @@ class Mitigator:
             time.sleep(0.5)
 
     `latest_samples` stands for your source of one `NodeSample` per node (see `Meter`). `apply_action` is in
-    directory/actions.py, and directory/rebalancer.py has the real loop.
+    directory/rebalancer.py, which also has the real loop.
     """
 
     def __init__(self, settings: Mitigation, *, readers: int = 0) -> None:

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from faultlab.contract.sharding import Mitigation
 from faultlab.systems.sharding.directory import changes
-from faultlab.systems.sharding.directory.actions import apply_action
+from faultlab.systems.sharding.directory.rebalancer import apply_action
 from faultlab.systems.sharding.mitigator.contract import (
     DropRule,
     MergeShard,

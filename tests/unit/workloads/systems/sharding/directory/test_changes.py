@@ -5,8 +5,8 @@ import pytest
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import MoveOrder, NodeSettings, Partitioning, StoreSettings
 from faultlab.systems.sharding.directory import changes
-from faultlab.systems.sharding.directory.actions import apply_rebalancing
 from faultlab.systems.sharding.directory.changes import ChangeRefused
+from faultlab.systems.sharding.directory.rebalancer import apply_rebalancing
 from faultlab.systems.sharding.placement.partition import make_initial_map
 from faultlab.systems.sharding.placement.space import SLOT_TOKENS
 

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation, NodeSettings, StoreSettings
 from faultlab.systems.sharding.directory import changes
-from faultlab.systems.sharding.directory.actions import apply_action
 from faultlab.systems.sharding.directory.admin_commands import AdminCommands
+from faultlab.systems.sharding.directory.rebalancer import apply_action
 from faultlab.systems.sharding.mitigator.policy import find_corrections, find_objections, list_rules_in_force
 from faultlab.systems.sharding.mitigator.rate_limiter import REVERSAL_WINDOW_S
 from faultlab.systems.sharding.placement.shard_map import Cached, Scattered, SubSharded

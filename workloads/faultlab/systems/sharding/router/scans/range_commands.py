@@ -1,24 +1,31 @@
 """The RANGE, COUNT and SUM commands over a key range that may span shards."""
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import chain
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Slot
 from faultlab.systems.raft.kv.data.instruction import Op, encode, parse_integer
 from faultlab.systems.sharding.availability import make_unavailable_error
-from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval
-from faultlab.systems.sharding.placement.shard_map import GroupId
+from faultlab.systems.sharding.directory.maps import MapCache
+from faultlab.systems.sharding.placement.intervals import EVERYTHING, Interval, difference, union
+from faultlab.systems.sharding.placement.shard_map import GroupId, Scattered
 from faultlab.systems.sharding.placement.space import TokenSpace, prefix_end
 from faultlab.systems.sharding.router.continuation import CallbackSlot, gather, is_error
 from faultlab.systems.sharding.router.covering import TOO_LARGE
 from faultlab.systems.sharding.router.multi_key import RoutingContext
-from faultlab.systems.sharding.router.scans.range_read import QueryShards, RangeRead, RangeResult
-from faultlab.systems.sharding.router.scans.ranges import END_CURSOR, add_stats, make_cursor, merge_into_page
+from faultlab.systems.sharding.router.rule_book import RuleBook
+from faultlab.systems.sharding.router.scans.ranges import (
+    END_CURSOR,
+    add_stats,
+    find_continuation,
+    make_cursor,
+    merge_into_page,
+    parse_rows,
+)
 from faultlab.systems.sharding.router.scans.shard_scan import ShardReplies
-from faultlab.systems.sharding.router.scans.stored_ranges import find_stored_ranges
-from faultlab.systems.sharding.router.stored_names import is_derived_name, to_client_key
+from faultlab.systems.sharding.router.stored_names import is_derived_name, make_prefix, to_client_key
 from faultlab.systems.sharding.store import steps
 from faultlab.systems.sharding.store.shard_store import SPLIT_VALUE
 
@@ -28,6 +35,78 @@ NOT_CONFINED: Final = error_line(
 
 Respond: TypeAlias = Callable[[Result, Collection[GroupId]], None]
 """Called with the reply, and the groups that were queried for it."""
+QueryShards: TypeAlias = Callable[[Interval, bytes, Callable[[ShardReplies | str], None]], None]
+"""Sends a command to all shards in a region, and calls back with their replies or with an error reply."""
+
+
+class RangeResult(NamedTuple):
+    """The result of a range read."""
+
+    rows: list[list[Any]]
+    next: bytes | None
+    """The key from which there may be more rows; None if the result is complete."""
+    queried_groups: set[GroupId]
+
+
+class RangeRead:
+    """One read of an interval of keys, which may take several requests."""
+
+    def __init__(
+        self,
+        query_shards: QueryShards,
+        maps: MapCache,
+        piece: Interval,
+        limit: int,
+        values: bool,
+        on_result: Callable[[RangeResult | str], None],
+    ) -> None:
+        """`on_result` is called once: with the result, or with an error reply if a shard failed."""
+        self._query_shards = query_shards
+        self._maps = maps
+        self._start, self._end = piece
+        self._limit = limit
+        self._values = values
+        self._on_result = on_result
+        self._rows: list[list[Any]] = []
+        self._queried_groups: set[GroupId] = set()
+        self._next: bytes | None = None
+        """The key at which the range continues after the current request; None if it ends there."""
+
+    def advance(self) -> None:
+        """Queries the next shard, or all shards if keys are hashed."""
+        current = self._maps.current
+        region = EVERYTHING[0]
+        end = self._end
+        self._next = None
+        if current is not None and current.space.kind == "keys":
+            owned = current.ranges_of(current.make_shard_finder()(self._start))
+            self._next = find_continuation(
+                next(interval for interval in owned if interval.contains(self._start)), end
+            )
+            end = end if self._next is None else self._next
+            region = Interval(self._start, end)
+        command = steps.encode_range_read(self._start, end, self._limit - len(self._rows), self._values)
+        self._query_shards(region, command, self._on_replies)
+
+    def _on_replies(self, replies: ShardReplies | str) -> None:
+        """Adds the shards' rows, then queries the next shard or reports the result.
+
+        An error ends the read.
+        """
+        if isinstance(replies, str):
+            self._on_result(replies)
+            return
+        self._queried_groups |= replies.keys()
+        columns = [parse_rows(reply, values=self._values) for reply in replies.values()]
+        page = merge_into_page(columns, self._limit - len(self._rows))
+        self._rows += page.rows
+        if page.next is None and self._next is not None and len(self._rows) < self._limit:
+            self._start = self._next
+            self.advance()
+        else:
+            self._on_result(
+                RangeResult(self._rows, self._next if page.next is None else page.next, self._queried_groups)
+            )
 
 
 class RangeCommands:
@@ -170,3 +249,34 @@ def _is_within_one_prefix(start: bytes, end: bytes | None, prefixes: list[bytes]
 def _ends_at_or_before(end: bytes | None, last: bytes | None) -> bool:
     """Returns whether the bound `end` is at most `last`. A bound of None is infinite."""
     return last is None or (end is not None and end <= last)
+
+
+def find_stored_ranges(space: TokenSpace, book: RuleBook, start: bytes, end: bytes | None) -> list[Interval]:
+    """Returns the intervals of stored names that contain all keys from `start` up to `end`.
+
+    Within each interval, the names are in the order of the client's keys.
+    """
+    if not book.scattered or space.kind != "keys":
+        return [Interval(start, end)]
+    prefixes: set[bytes] = set()
+    for rule in book.scattered:
+        prefixes.update(make_prefix(space, index, rule.parts) for index in range(rule.parts))
+    # Prefixed names that happen to sort into the range are read through their rule's intervals instead.
+    hidden = union(Interval(prefix, prefix_end(prefix)) for prefix in prefixes)
+    intervals = list(difference((Interval(start, end),), hidden))
+    for rule in book.scattered:
+        intervals += _find_scattered_ranges(space, rule, start, end)
+    return intervals
+
+
+def _find_scattered_ranges(
+    space: TokenSpace, rule: Scattered, start: bytes, end: bytes | None
+) -> Iterator[Interval]:
+    """Yields, for each of the rule's prefixes, the stored names of its keys from `start` up to `end`."""
+    first, last = max(start, rule.first), prefix_end(rule.prefix)
+    if end is not None:
+        last = end if last is None else min(end, last)
+    for index in range(rule.parts):
+        prefix = make_prefix(space, index, rule.parts)
+        if last is None or first < last:
+            yield Interval(prefix + first, prefix_end(prefix) if last is None else prefix + last)
