@@ -18,24 +18,24 @@ from msgspec import UNSET
 from rich.console import Console
 from rich.text import Text
 
-from faultlab.contract.run import CheckRecord, LockResult, VerdictDocument
+from faultlab.contract.run import CheckRecord, LockResult, PartRecord, VerdictDocument
 from faultlab.contract.summary import Summary
 from faultlab.text import format_count, join_names
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.causes import format_load_exception
-from faultlab_cli.runs.lock_table import format_lock_table
 from faultlab_cli.runs.outcome import NextStep, Outcome
-from faultlab_cli.runs.summary import MARKS, print_verdict
-from faultlab_cli.runs.verdict_line import format_verdict_line
+from faultlab_cli.runs.summary import MARKS, print_verdict, render_badge
 from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
+from faultlab_operator.common.formatting import format_quantity, format_times
 from faultlab_operator.common.presentation import CheckState, get_check_state
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.judge.doubts import ABORTED, INTERRUPTED, NO_EFFECT, NOT_INJECTED, NOT_STARTED
 from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
 from faultlab_operator.judge.retry_advice import format_retry_remedy, make_retry_reason
-from faultlab_operator.judge.summary.outcome import select_failures
+from faultlab_operator.judge.steady.catalog import AUDIT
+from faultlab_operator.judge.summary.outcome import is_demonstrated_anomaly, select_failures
 from faultlab_operator.runs.lead import Quote, read_quotes
 
 MAX_LINES: Final = 20
@@ -53,6 +53,8 @@ CHECK_KINDS: Final[dict[CheckState, str]] = {
     "pass": "passed check",
 }
 """The noun for each state of a check, in the order in which checks are listed."""
+_HEADINGS: Final = ("lock", "fencing token", "late writes", "two holders", "acquired", "longest wait")
+_GAP: Final = "  "
 
 
 class _Priority(IntEnum):
@@ -327,3 +329,99 @@ def _step_paragraphs(caller_steps: Sequence[NextStep], advice: Sequence[NextStep
 def _label(word: str) -> Text:
     """Returns a word as a paragraph's bold label, indented and padded to `LABEL_WIDTH`."""
     return Text(f"  {word}".ljust(LABEL_WIDTH), "bold")
+
+
+def format_verdict_line(verdict: VerdictDocument, summary: Summary, width: int) -> Text:
+    """Returns the verdict as one line of at most `width` columns.
+
+    Numbers are left to the checks' own rows.
+    """
+    start = render_badge(verdict, summary)
+    start.append(" (simulated) " if verdict.world == "simulation" else " ")
+    meaning, details = _explain_verdict(verdict, summary)
+    line = Text.assemble(start, (f"{meaning}.", "bold"))
+    if details:
+        listed = escape_to_one_line("; ".join(dict.fromkeys(details)))
+        detailed = Text.assemble(start, (f"{meaning}: {listed}.", "bold"))
+        if detailed.cell_len <= width:
+            return detailed
+    line.truncate(width, overflow="ellipsis")
+    return line
+
+
+def _explain_verdict(verdict: VerdictDocument, summary: Summary) -> tuple[str, list[str]]:
+    """Returns what the verdict means, as a sentence without its full stop.
+
+    The second result has clauses that may follow if there is room, such as the failed checks.
+    """
+    checks = verdict.checks
+    match summary.tone:
+        case "shown":
+            anomalies = [
+                get_declaration(check.check).violated for check in checks if is_demonstrated_anomaly(check)
+            ]
+            return "The expected anomaly occurred", anomalies
+        case "prevented":
+            settings = [f"with {check.prevented_by}" for check in checks if check.prevented_by]
+            return "The anomaly was prevented", settings
+        case "broken":
+            failed = select_failures(checks)
+            return f"{len(failed)} of {format_count(len(checks), 'check')} failed", list(
+                map(_describe_failure, failed)
+            )
+        case "unproven":
+            undecided = [check.name for check in checks if check.result == "unknown"]
+            details = (
+                [f"{join_names(undecided)} could not be decided"] if undecided and not verdict.doubts else []
+            )
+            return "This run proves nothing either way", details
+        case "held":
+            return ("The check passed" if len(checks) == 1 else f"All {len(checks)} checks passed"), []
+
+
+def _describe_failure(failed: CheckRecord) -> str:
+    """Returns a clause that says what a failed check found, or that an expected anomaly did not occur."""
+    if failed.anomaly:
+        return "the expected anomaly did not occur"
+    if failed.check == AUDIT.name and failed.damage is not None:
+        return failed.damage.clause  # The message of the user's own assertion.
+    return get_declaration(failed.check).violated
+
+
+def format_lock_table(parts: Sequence[PartRecord], width: int) -> list[Text]:
+    """Returns the headings and a line for each lock, or nothing if no lock was ever acquired.
+
+    Columns that do not fit into `width` are left out, from the right.
+    """
+    locks = [(part.name, part.lock) for part in parts if part.lock is not None]
+    if not any(result.holds for _, result in locks):
+        return []
+    rows = [[Text(heading, "dim") for heading in _HEADINGS]]
+    rows += [[Text(name, "bold"), *_format_cells(result)] for name, result in locks]
+    lines = [Text() for _ in rows]
+    for column in zip(*rows, strict=True):
+        column_width = max(cell.cell_len for cell in column)
+        if lines[0].cell_len + len(_GAP) + column_width > width:
+            break
+        for line, cell in zip(lines, column, strict=True):
+            cell.align("left", column_width)
+            line.append(_GAP).append_text(cell)
+    for line in lines:
+        line.rstrip()
+    return lines
+
+
+def _format_cells(result: LockResult) -> list[Text]:
+    """Returns a lock's cells after its name."""
+    late_writes = []
+    if result.late_writes_accepted:
+        late_writes.append(Text(f"✘ {result.late_writes_accepted:,} accepted", "red"))
+    if result.late_writes_refused:
+        late_writes.append(Text(f"✔ {result.late_writes_refused:,} refused", "green"))
+    return [
+        Text({True: "yes", False: "no", None: "-"}[result.has_tokens]),
+        Text(", ").join(late_writes) or Text("none"),
+        Text(f"✘ {format_times(result.overlaps)}", "red") if result.overlaps else Text("never"),
+        Text(format_times(result.holds) if result.holds else "never"),
+        Text(format_quantity(result.longest_wait_ms, "ms")),
+    ]

@@ -10,7 +10,7 @@ import pytest
 from rich.console import Console
 
 from faultlab.contract.run import HeatMap, HeatMark, HeatRow, RunEvent
-from faultlab_cli.runs.heat import print_heat
+from faultlab_cli.runs.summary import print_heat
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
