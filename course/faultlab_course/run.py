@@ -45,7 +45,7 @@ class Step(RunDocument, frozen=True, kw_only=True):
     slow: tuple[Message, ...] = ()
     """The links that a fault has slowed down, each with a label that says how."""
     state: tuple[Panel, ...] = ()
-    """What the members know after the step. Runs of earlier releases have none."""
+    """What the members know after the step. Empty if not recorded."""
     routine: bool = False
     """Whether this happens all the time, like a heartbeat, so that a player may fold it."""
 

@@ -23,6 +23,32 @@ JOB_SUMMARY_VARIABLE = "GITHUB_STEP_SUMMARY"
 NOT_RUN_REASON: Final = "the command ended before this scenario had a verdict"
 
 
+class _ScenarioResult(NamedTuple):
+    """The result of one scenario: a verdict, or the reason why it has none."""
+
+    name: str
+    verdict: VerdictDocument | None = None
+    folder: Path = Path()
+    page: str | None = None
+    error: str | None = None
+
+    def render_junit(self) -> bytes:
+        """Returns the scenario's JUnit report."""
+        from faultlab_cli.runs import junit
+
+        if self.verdict is None:
+            return junit.render_failure(self.name, self.error or "", datetime.now(UTC))
+        return junit.render_verdict(self.verdict)
+
+    def render_summary(self) -> bytes:
+        """Returns the scenario's job summary."""
+        from faultlab_cli.runs import job_summary
+
+        if self.verdict is None:
+            return job_summary.render_failure(self.name, self.error or "").encode()
+        return job_summary.render_verdict(self.verdict, self.folder, self.page, os.environ).encode()
+
+
 @dataclass(frozen=True)
 class CiReports:
     """The requested CI reports."""
@@ -48,24 +74,20 @@ class CiReports:
         Prints the verdict too, if the output is JSON or YAML. `page` is the URL of the run's HTML report, if
         it has one.
         """
-        from faultlab_cli.runs import job_summary, junit
-
-        if self.junit:
-            _write(self.junit, junit.render_verdict(verdict))
-        if self.summary:
-            text = job_summary.render_verdict(verdict, folder, page, os.environ)
-            _write(self.summary, text.encode())
-        if self.output is not Output.table:
-            print_document(verdict, self.output)
+        self._record(_ScenarioResult(verdict.scenario, verdict, folder, page))
 
     def write_failure(self, scenario: str, reason: str) -> None:
         """Writes the reports of a run without a verdict."""
-        from faultlab_cli.runs import job_summary, junit
+        self._record(_ScenarioResult(scenario, error=reason))
 
+    def _record(self, result: _ScenarioResult) -> None:
+        """Writes the requested reports of one scenario."""
         if self.junit:
-            _write(self.junit, junit.render_failure(scenario, reason, datetime.now(UTC)))
+            _write(self.junit, result.render_junit())
         if self.summary:
-            _write(self.summary, job_summary.render_failure(scenario, reason).encode())
+            _write(self.summary, result.render_summary())
+        if result.verdict is not None and self.output is not Output.table:
+            print_document(result.verdict, self.output)
 
     @contextmanager
     def report_errors(self, scenario: str) -> Iterator[None]:
@@ -86,27 +108,15 @@ class CiReports:
 
         Otherwise a command that is killed would leave them green.
         """
-        if not (self.junit or self.summary):
-            return
-        from faultlab_cli.runs import job_summary, junit
-
+        not_run = _ScenarioResult(scenario, error=NOT_RUN_REASON)
         # A pipe or /dev/stdout must get one document only.
         if self.junit and self.junit.is_file():
-            _write(self.junit, junit.render_failure(scenario, NOT_RUN_REASON, datetime.now(UTC)))
+            _write(self.junit, not_run.render_junit())
         if self.summary and self.summary.is_file() and not _is_appended_to(self.summary):
-            _write(self.summary, job_summary.render_failure(scenario, NOT_RUN_REASON).encode())
+            _write(self.summary, not_run.render_summary())
 
 
 NO_REPORTS = CiReports()
-
-
-class _ScenarioResult(NamedTuple):
-    """The result of one scenario of a series: a verdict, or the reason why it has none."""
-
-    verdict: VerdictDocument | None = None
-    folder: Path = Path()
-    page: str | None = None
-    error: str | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -117,14 +127,12 @@ class SeriesCiReports(CiReports):
     _results: dict[str, _ScenarioResult] = field(default_factory=dict)
 
     def write(self, verdict: VerdictDocument, folder: Path, page: str | None = None) -> None:
-        """Records the verdict of the next scenario in the series, and rewrites the JUnit file."""
-        current_scenario = self.scenarios[len(self._results)]
-        self._results[current_scenario] = _ScenarioResult(verdict, folder, page)
-        self._write_junit()
+        """Records the verdict of the next scenario in the series."""
+        self._record(_ScenarioResult(self.scenarios[len(self._results)], verdict, folder, page))
 
-    def write_failure(self, scenario: str, reason: str) -> None:
-        """Records why a scenario has no verdict, and rewrites the JUnit file."""
-        self._results[scenario] = _ScenarioResult(error=reason)
+    def _record(self, result: _ScenarioResult) -> None:
+        """Keeps a scenario's result, and rewrites the JUnit file."""
+        self._results[result.name] = result
         self._write_junit()
 
     @contextmanager
@@ -141,19 +149,17 @@ class SeriesCiReports(CiReports):
         finally:
             self._write_summary()
             if self.output is not Output.table:
-                entries = [
-                    _to_document_entry(name, result) for name, result in self._collect_results().items()
-                ]
+                entries = list(map(_to_document_entry, self._collect_results()))
                 print_document({"scenarios": entries}, self.output)
 
     def _replace_stale_reports(self, scenario: str) -> None:
         """Does nothing, because `report_series` has already replaced the JUnit file."""
 
-    def _collect_results(self) -> dict[str, _ScenarioResult]:
+    def _collect_results(self) -> list[_ScenarioResult]:
         """Returns every scenario's result in order, with an error for those that have not run."""
-        return {
-            name: self._results.get(name, _ScenarioResult(error=NOT_RUN_REASON)) for name in self.scenarios
-        }
+        return [
+            self._results.get(name, _ScenarioResult(name, error=NOT_RUN_REASON)) for name in self.scenarios
+        ]
 
     def _write_junit(self) -> None:
         """Writes one JUnit file for all scenarios, if `--junit` was given."""
@@ -161,13 +167,7 @@ class SeriesCiReports(CiReports):
             return
         from faultlab_cli.runs import junit
 
-        documents = []
-        for name, result in self._collect_results().items():
-            if result.verdict is not None:
-                documents.append(junit.render_verdict(result.verdict))
-            else:
-                documents.append(junit.render_failure(name, result.error or "", datetime.now(UTC)))
-        _write(self.junit, junit.merge_reports(documents))
+        _write(self.junit, junit.merge_reports([result.render_junit() for result in self._collect_results()]))
 
     def _write_summary(self) -> None:
         """Writes a Markdown overview and a section for each scenario, if `--summary` was given."""
@@ -176,19 +176,14 @@ class SeriesCiReports(CiReports):
         from faultlab_cli.runs import job_summary
 
         results = self._collect_results()
-        sections = [job_summary.render_overview({name: result.verdict for name, result in results.items()})]
-        for name, (verdict, folder, page, error) in results.items():
-            if verdict is not None:
-                sections.append(job_summary.render_verdict(verdict, folder, page, os.environ))
-            else:
-                sections.append(job_summary.render_failure(name, error or ""))
-        _write(self.summary, "".join(sections).encode())
+        overview = job_summary.render_overview({result.name: result.verdict for result in results})
+        _write(self.summary, overview.encode() + b"".join(result.render_summary() for result in results))
 
 
-def _to_document_entry(name: str, result: _ScenarioResult) -> dict[str, object]:
+def _to_document_entry(result: _ScenarioResult) -> dict[str, object]:
     """Returns one scenario's name, verdict, folder and error for the document of `--output`."""
     folder = None if result.verdict is None else str(result.folder)
-    return {"name": name, "verdict": result.verdict, "folder": folder, "error": result.error}
+    return {"name": result.name, "verdict": result.verdict, "folder": folder, "error": result.error}
 
 
 def _is_appended_to(path: Path) -> bool:

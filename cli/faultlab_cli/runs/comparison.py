@@ -197,7 +197,7 @@ def _print_summaries(console: Console, runs: "Sequence[JudgedRun]") -> None:
 
     has_room = console.width // (len(runs) + 1) >= MIN_COLUMN_WIDTH
     differing, brief = side_by_side.find_differences([run.verdict for run in runs])
-    outcomes = [[Text("Verdict"), *(render_badge(run.verdict, run.lesson) for run in runs)]]
+    outcomes = [[Text("Verdict"), *(render_badge(run.verdict) for run in runs)]]
     if has_room:
         outcomes.append([Text("What happened"), *(Text(run.lesson.happened) for run in runs)])
     figures = _to_cells(side_by_side.build_figure_rows([run.lesson for run in runs]))

@@ -14,10 +14,9 @@ from xml.etree import ElementTree
 import msgspec
 
 from faultlab.contract.run import SIMULATION, CheckRecord, VerdictDocument
-from faultlab.contract.summary import Summary
 from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_operator.common.formatting import format_quantity
-from faultlab_operator.common.presentation import REMEDIES_HEADING
+from faultlab_operator.common.presentation import REMEDIES_HEADING, find_validity_reasons
 from faultlab_operator.judge.steady.evidence import build_evidence_tables
 
 VALIDITY_CASE: Final = "the run counts"
@@ -55,7 +54,7 @@ def render_verdict(verdict: VerdictDocument) -> bytes:
     if verdict.world == SIMULATION:
         began = ended  # The start is in virtual time, and the end in real time.
     summary = verdict.lesson
-    summary_text = "\n".join(_iter_summary_lines(verdict, summary))
+    summary_text = "\n".join(_iter_summary_lines(verdict))
     properties = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
     properties |= {"title": summary.title, "tone": summary.tone, "happened": summary.happened}
     properties |= {f"figure.{figure.name}": f"{figure.value:.15g}" for figure in summary.figures}
@@ -87,16 +86,9 @@ def merge_reports(documents: Sequence[bytes]) -> bytes:
     return _serialize(root)
 
 
-def find_validity_reasons(verdict: VerdictDocument) -> list[str]:
-    """Returns the verdict's reasons that are not about one of its checks."""
-    check_reasons: set[str] = set()
-    for check in verdict.checks:
-        check_reasons |= {f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}"}
-    return [reason for reason in verdict.reasons if reason not in check_reasons]
-
-
-def _iter_summary_lines(verdict: VerdictDocument, summary: Summary) -> Iterator[str]:
+def _iter_summary_lines(verdict: VerdictDocument) -> Iterator[str]:
     """Yields the verdict, its explanation, the remedies and the figures as lines of plain text."""
+    summary = verdict.lesson
     yield f"{verdict.verdict}: {summary.title}"
     yield summary.happened
     yield from verdict.reasons

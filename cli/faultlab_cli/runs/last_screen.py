@@ -19,7 +19,6 @@ from rich.console import Console
 from rich.text import Text
 
 from faultlab.contract.run import CheckRecord, LockResult, PartRecord, VerdictDocument
-from faultlab.contract.summary import Summary
 from faultlab.text import format_count, join_names
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.causes import format_load_exception
@@ -28,7 +27,7 @@ from faultlab_cli.runs.summary import MARKS, print_verdict, render_badge
 from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.formatting import format_quantity, format_times
-from faultlab_operator.common.presentation import CheckState, get_check_state
+from faultlab_operator.common.presentation import CheckState, find_validity_reasons, get_check_state
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.judge.doubts import ABORTED, INTERRUPTED, NO_EFFECT, NOT_INJECTED, NOT_STARTED
@@ -85,7 +84,6 @@ def print_last_screen(
     With `verbose`, the whole story, the tables and the evidence replace the short version.
     """
     verdict = outcome.verdict
-    summary = verdict.lesson
     # A pipe has no width of its own.
     width = min(console.width, MAX_COLUMNS) if console.is_terminal else MAX_COLUMNS
     lead = list(_format_lead(read_quotes(outcome.folder, verdict)))
@@ -96,12 +94,12 @@ def print_last_screen(
         sections = [lead, [*_iter_remedy_paragraphs(verdict, width), *_step_paragraphs(next_steps)]]
     else:
         sections = [
-            list(_iter_story_paragraphs(verdict, summary)),
+            list(_iter_story_paragraphs(verdict)),
             list(_check_paragraphs(verdict, width)),
             lead,
         ]
-        sections.append(_build_closing_paragraphs(outcome, verdict, summary, next_steps, width))
-    for line in (*_lay_out(sections, console, width), format_verdict_line(verdict, summary, width)):
+        sections.append(_build_closing_paragraphs(outcome, next_steps, width))
+    for line in (*_lay_out(sections, console, width), _format_verdict_line(verdict, width)):
         console.print(line, soft_wrap=True)
 
 
@@ -144,8 +142,9 @@ def _describe_left_out(kinds: Counter[str], width: int) -> Text:
     return Text(line, "dim")
 
 
-def _iter_story_paragraphs(verdict: VerdictDocument, summary: Summary) -> Iterator[Paragraph]:
+def _iter_story_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
     """Yields the summary's title, cause and remarks, and then the verdict's warnings."""
+    summary = verdict.lesson
     indent = Text("  ")
     yield Paragraph(Text(), summary.title, _Priority.TITLE, style="bold")
     if summary.cause:
@@ -167,7 +166,7 @@ def _check_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragrap
         return  # The run never started, so there was nothing to check.
     states = list(CHECK_KINDS)
     others = [check for check in verdict.checks if check.result != "fail"]
-    if table := format_lock_table(verdict.parts, width):
+    if table := _format_lock_table(verdict.parts, width):
         for position, line in enumerate(table):
             yield Paragraph(line, "", _Priority.LOCK, "lock" if position else "")
         others = [check for check in others if check.result != "pass" or check.check not in LockResult.CHECKS]
@@ -224,16 +223,17 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
 
 
 def _build_closing_paragraphs(
-    outcome: Outcome, verdict: VerdictDocument, summary: Summary, next_steps: Sequence[NextStep], width: int
+    outcome: Outcome, next_steps: Sequence[NextStep], width: int
 ) -> list[Paragraph]:
     """Returns the paragraphs with the reasons, the advice and the links.
 
     The links are last, or first if Inconclusive.
     """
+    verdict = outcome.verdict
     links = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
     if outcome.page:
         links.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))
-    steps = _step_paragraphs(next_steps, list(_suggest_next_steps(outcome, summary)))
+    steps = _step_paragraphs(next_steps, list(_suggest_next_steps(outcome)))
     if verdict.verdict == "Inconclusive":
         return [*links, *_iter_reason_paragraphs(verdict), *_iter_remedy_paragraphs(verdict, width), *steps]
     return [*_iter_reason_paragraphs(verdict), *steps, *links]
@@ -255,12 +255,10 @@ def _iter_reason_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
 
 def _list_reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
     """Returns the verdict's reasons without those that only repeat a check or say how to try again."""
-    repeats: set[str] = set()
+    retry = None
     if (timed_out := verdict.timed_out_before_faults) is not UNSET:
-        repeats.add(make_retry_reason(verdict.scenario, verdict.namespace, timed_out=timed_out).text)
-    for check in verdict.checks:
-        repeats |= {f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}"}
-    return [reason for reason in dict.fromkeys(verdict.reasons) if reason not in repeats]
+        retry = make_retry_reason(verdict.scenario, verdict.namespace, timed_out=timed_out).text
+    return [reason for reason in dict.fromkeys(find_validity_reasons(verdict)) if reason != retry]
 
 
 def _iter_remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
@@ -296,12 +294,13 @@ def _iter_remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Pa
         yield Paragraph(_label("Remedy"), remedy, priority, "suggestion")
 
 
-def _suggest_next_steps(outcome: Outcome, summary: Summary) -> Iterator[NextStep]:
+def _suggest_next_steps(outcome: Outcome) -> Iterator[NextStep]:
     """Yields the next steps to suggest after a Pass or a Fail, such as a replay or a remedy.
 
     Yields nothing for an Inconclusive run.
     """
     verdict = outcome.verdict
+    summary = verdict.lesson
     if verdict.verdict == "Inconclusive":
         return
     if verdict.verdict == "Fail" and (verdict.settings or {}).get("nemesis"):
@@ -331,14 +330,14 @@ def _label(word: str) -> Text:
     return Text(f"  {word}".ljust(LABEL_WIDTH), "bold")
 
 
-def format_verdict_line(verdict: VerdictDocument, summary: Summary, width: int) -> Text:
+def _format_verdict_line(verdict: VerdictDocument, width: int) -> Text:
     """Returns the verdict as one line of at most `width` columns.
 
     Numbers are left to the checks' own rows.
     """
-    start = render_badge(verdict, summary)
+    start = render_badge(verdict)
     start.append(" (simulated) " if verdict.world == "simulation" else " ")
-    meaning, details = _explain_verdict(verdict, summary)
+    meaning, details = _explain_verdict(verdict)
     line = Text.assemble(start, (f"{meaning}.", "bold"))
     if details:
         listed = escape_to_one_line("; ".join(dict.fromkeys(details)))
@@ -349,13 +348,13 @@ def format_verdict_line(verdict: VerdictDocument, summary: Summary, width: int) 
     return line
 
 
-def _explain_verdict(verdict: VerdictDocument, summary: Summary) -> tuple[str, list[str]]:
+def _explain_verdict(verdict: VerdictDocument) -> tuple[str, list[str]]:
     """Returns what the verdict means, as a sentence without its full stop.
 
     The second result has clauses that may follow if there is room, such as the failed checks.
     """
     checks = verdict.checks
-    match summary.tone:
+    match verdict.lesson.tone:
         case "shown":
             anomalies = [
                 get_declaration(check.check).violated for check in checks if is_demonstrated_anomaly(check)
@@ -388,7 +387,7 @@ def _describe_failure(failed: CheckRecord) -> str:
     return get_declaration(failed.check).violated
 
 
-def format_lock_table(parts: Sequence[PartRecord], width: int) -> list[Text]:
+def _format_lock_table(parts: Sequence[PartRecord], width: int) -> list[Text]:
     """Returns the headings and a line for each lock, or nothing if no lock was ever acquired.
 
     Columns that do not fit into `width` are left out, from the right.

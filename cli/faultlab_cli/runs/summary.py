@@ -15,7 +15,7 @@ from rich.text import Text
 
 from faultlab.contract.heat import LEVELS, MAX_LOAD_RATIO, compute_node_levels
 from faultlab.contract.run import HeatMap, HeatMark, PartRecord, TableRecord, VerdictDocument
-from faultlab.contract.summary import Summary, Tone
+from faultlab.contract.summary import Tone
 from faultlab_cli.terminal.fitted_table import build_fitted_table
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import (
@@ -67,8 +67,7 @@ def print_verdict(
 
     `out` is the run's folder, and `page` the URL of its report. `details` are printed after the tables.
     """
-    summary = verdict.lesson
-    _print_summary(console, verdict, summary)
+    _print_summary(console, verdict)
     for sentence in verdict.story:
         console.print(Padding.indent(Text(sentence), 2))
     if verdict.story:
@@ -88,7 +87,7 @@ def print_verdict(
             console.print(Text(f"  {record.title}", style="italic"), rendered)
     if details:
         console.print(Group(*details, Text()))
-    console.print(_build_statistics_table(verdict, summary))
+    console.print(_build_statistics_table(verdict))
     printed_proofs = []
     for check in verdict.checks:
         mark, style = MARKS[get_check_state(check)]
@@ -130,17 +129,18 @@ def _build_proof_tables(evidence: Any) -> Sequence[TableRecord]:
     return records
 
 
-def render_badge(verdict: VerdictDocument, summary: Summary) -> Text:
+def render_badge(verdict: VerdictDocument) -> Text:
     """Renders the verdict's word in the colour of its summary's tone."""
-    colour = COLOURS[summary.tone]
+    colour = COLOURS[verdict.lesson.tone]
     text_colour = "black" if colour == "yellow" else "white"
     return Text.assemble((f" {verdict.verdict.upper()} ", f"bold {text_colour} on {colour}"))
 
 
-def _print_summary(console: Console, verdict: VerdictDocument, summary: Summary) -> None:
+def _print_summary(console: Console, verdict: VerdictDocument) -> None:
     """Prints the verdict and its explanation in a panel, followed by the remedies and figures."""
+    summary = verdict.lesson
     colour = COLOURS[summary.tone]
-    lines = Text.assemble(render_badge(verdict, summary), "  ", (summary.title, "bold"))
+    lines = Text.assemble(render_badge(verdict), "  ", (summary.title, "bold"))
     lines.append(f"\n\n{summary.happened}", style=f"bold {colour}")
     for reason in verdict.reasons:
         lines.append(f"\n{reason}")
@@ -184,14 +184,14 @@ def _build_table(heads: Sequence[str], rows: Sequence[Sequence[str]], width: int
     return build_fitted_table([Text(head) for head in heads], [body], width)
 
 
-def _build_statistics_table(verdict: VerdictDocument, summary: Summary) -> Table:
+def _build_statistics_table(verdict: VerdictDocument) -> Table:
     """Returns a two-column table of each system's programs and the run's statistics."""
     table = Table(box=None, show_header=False, padding=(0, 2))
     table.add_column(style="dim")
     table.add_column()
     for system, programs in verdict.programs.items():
         table.add_row(f"system {system}", programs)
-    for name, text in list_statistics(verdict, summary):
+    for name, text in list_statistics(verdict):
         table.add_row(name, text)
     if verdict.service is not None:
         table.add_row()

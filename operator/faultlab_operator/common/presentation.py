@@ -47,7 +47,7 @@ def format_recovery(service: ServiceRecord) -> str:
     return format_quantity(service.recovery_ms, "ms") if service.recovery_ms else "at once"
 
 
-def list_statistics(verdict: VerdictDocument, summary: Summary) -> list[tuple[str, str]]:
+def list_statistics(verdict: VerdictDocument) -> list[tuple[str, str]]:
     """Returns the run's general numbers as (label, text), without unknown ones and those in the summary."""
     if verdict.service is not None:
         return [] if verdict.service.recovered is None else [("recovery", format_recovery(verdict.service))]
@@ -61,7 +61,7 @@ def list_statistics(verdict: VerdictDocument, summary: Summary) -> list[tuple[st
         rows.append((verdict.leader_title, f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"))
     if verdict.terms:
         rows.append(("terms", ", ".join(map(str, verdict.terms))))
-    summary_figures = {figure.name for figure in summary.figures}
+    summary_figures = {figure.name for figure in verdict.lesson.figures}
     if verdict.failover_ms is not None and "failover" not in summary_figures:
         rows.append(("failover", format_milliseconds(verdict.failover_ms)))
     if verdict.unavailability_ms is not None and "longestOutage" not in summary_figures:
@@ -69,3 +69,11 @@ def list_statistics(verdict: VerdictDocument, summary: Summary) -> list[tuple[st
     if verdict.lost_writes and "writesLost" not in summary_figures:
         rows.append(("lost writes", format_number(verdict.lost_writes)))
     return rows
+
+
+def find_validity_reasons(verdict: VerdictDocument) -> list[str]:
+    """Returns the verdict's reasons that are not about one of its checks."""
+    check_reasons: set[str] = set()
+    for check in verdict.checks:
+        check_reasons |= {f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}"}
+    return [reason for reason in verdict.reasons if reason not in check_reasons]

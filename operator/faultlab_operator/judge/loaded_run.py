@@ -17,7 +17,7 @@ from faultlab.history.table import (
 )
 from faultlab.history.totals import Totals, compute_totals
 from faultlab.masking.manifests import ManifestSecrets
-from faultlab_operator.common.times import NS_PER_S, parse_wall_ns
+from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.activity import Activity, count_activity
 from faultlab_operator.judge.leadership import find_leadership_periods
 from faultlab_operator.judge.lost_writes import (
@@ -39,6 +39,7 @@ from faultlab_operator.runs.record import (
     EVENTS_FILE,
     HISTORY_FILE,
     RunRecord,
+    drop_teardown_events,
     get_history_bytes,
     mask_secrets,
     read_record,
@@ -186,7 +187,7 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     events = read_run_events(directory)
     record = _note_truncation(_mask_stored_secrets(record), get_history_bytes(directory), len(events))
     path = directory / HISTORY_FILE
-    events = _drop_teardown_events(events)
+    events = drop_teardown_events(events)
     usage = read_usage_record(directory)
     logs = read_logs(directory).containers if record.aftermath else ()
     withheld = read_containers(directory).withheld_logs if record.aftermath else ()
@@ -238,18 +239,6 @@ def _store_history(path: Path, events: Iterable[Event] | None) -> StoredHistory:
     stored = StoredHistory(path, count, events)
     stored.operations.summaries.update({compute_totals: whole, count_activity: over_time})
     return stored
-
-
-def _drop_teardown_events(events: list[RunEvent]) -> list[RunEvent]:
-    """Returns the events up to the phase Done, or all of them if the run never reached that phase.
-
-    Later events belong to the teardown, during which members hand leadership on.
-    """
-    ends = [event for event in events if event.type == "PhaseChanged" and event.subject == "Done"]
-    if not ends:
-        return events
-    done_ns = parse_wall_ns(ends[0].wall_time)
-    return [event for event in events if parse_wall_ns(event.wall_time) <= done_ns]
 
 
 def pair_operations(history: list[Event]) -> list[Operation]:

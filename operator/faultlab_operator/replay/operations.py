@@ -55,82 +55,19 @@ class _TickCache(msgspec.Struct):
     ticks: list[Tick | Holds]
 
 
-def load_ticks(
-    path: Path, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
-) -> Iterable[Tick | Holds]:
-    """Returns a history's outcome counts per tick and its holders of locks, as `compute_ticks` does.
-
-    For a long history, which takes minutes, the result is cached on disk.
-    """
-    if not is_long(path):
-        return compute_ticks(path, since_ms, load, system, requests)
-    file = path.with_name(CACHE_FILE)
-    source = _build_cache_key(path, since_ms, load, system)
-    with suppress(OSError, msgspec.DecodeError, *DECOMPRESSION_ERRORS):
-        cache = decode_stored(gzip.decompress(file.read_bytes()), _TickCache)
-        if cache.source == source:
-            return cache.ticks
-    documents = list(compute_ticks(path, since_ms, load, system, requests))
-    _save_cache(file, _TickCache(source, documents))
-    return documents
-
-
-def read_events_and_cache_ticks(
-    path: Path, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
-) -> Iterator[Event]:
-    """Yields a history's events. Once all are consumed, it saves their ticks for `load_ticks`."""
-    source = _build_cache_key(path, since_ms, load, system)
-    ticker = _TickBuilder(since_ms, load, system, requests)
-
-    def iter_batches() -> Iterator[list[Event]]:
-        documents: list[Tick | Holds] = []
-        events = iter(read_events(path))
-        while batch := list(islice(events, _BATCH_SIZE)):
-            yield batch
-            documents += ticker.advance(batch)
-        _save_cache(path.with_name(CACHE_FILE), _TickCache(source, [*documents, *ticker.finish()]))
-
-    return chain.from_iterable(iter_batches())
-
-
-def _build_cache_key(path: Path, since_ms: int, load: str, system: str | None) -> str:
-    """Returns a key that changes with the history file's size or modification time, or the arguments."""
-    stat = path.stat()
-    return f"{stat.st_size} {stat.st_mtime_ns} {since_ms} {load} {system}"
-
-
-def _save_cache(file: Path, cache: _TickCache) -> None:
-    """Writes the ticks to the file as compressed JSON, and ignores a failure to write."""
-    with suppress(OSError):  # Without the cache, the next replay only takes longer.
-        replace_file(file, gzip.compress(msgspec.json.encode(cache), 1))
-
-
-def compute_ticks(
-    path: Path, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
-) -> Iterator[Tick | Holds]:
-    """Yields a history's ticks and the changes of its locks' holders. Raises HistoryError.
+class TickBuilder:
+    """Turns events into ticks, one batch at a time. A builder serves one pass over a history.
 
     `since_ms` is the Unix time of the history's time 0, `load` the load's id, and `system` the lock system's
     id, if any. `requests` classifies the requests of a service.
     """
-    ticker = _TickBuilder(since_ms, load, system, requests)
-    for change in ticker.advance(read_events(path)):
-        second = (change.at_ms - since_ms) // 1000
-        if second >= 60:  # The replay of a shorter run takes only a moment.
-            report_progress(f"building the replay, at second {second:,} of the run")
-        yield change
-    yield from ticker.finish()
-
-
-class _TickBuilder:
-    """Turns events into ticks, one batch at a time. See `compute_ticks` for the arguments."""
 
     def __init__(
-        self, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None
+        self, since_ms: int, load: str, system: str | None, requests: RequestClassifier | None = None
     ) -> None:
-        self._since_ms = since_ms
-        self._load = load
-        self._system = system
+        self.since_ms = since_ms
+        self.load = load
+        self.system = system
         self._requests = requests
         self._due: dict[int | str, int] = {}
         self._held: dict[tuple[str, str], Hold] = {}
@@ -142,8 +79,8 @@ class _TickBuilder:
         """Counts the events, and yields the ticks that end before the last, and the changes of holder."""
         due = self._due
         requests = self._requests
-        system = self._system
-        end_ns = (self._end_ms - self._since_ms) * NS_PER_MS
+        system = self.system
+        end_ns = (self._end_ms - self.since_ms) * NS_PER_MS
         for event in events:
             process = event.process
             now = event.time
@@ -162,27 +99,82 @@ class _TickBuilder:
                     self._counts.latencies_ms.append(latency_ns / NS_PER_MS)
             if system is None:
                 continue
-            _update_tenures(self._held, event, self._since_ms)
+            _update_tenures(self._held, event, self.since_ms)
             if self._counts.handovers < _MAX_HANDOVERS and self._last_emitted != tuple(self._held.values()):
                 self._counts.handovers += 1
                 self._last_emitted = tuple(self._held.values())
-                yield Holds(self._since_ms + now // NS_PER_MS, system, self._last_emitted)
+                yield Holds(self.since_ms + now // NS_PER_MS, system, self._last_emitted)
 
     def finish(self) -> Iterator[Tick | Holds]:
         """Yields the last tick, after which nobody holds a lock."""
-        yield Tick(self._end_ms, loads={self._load: self._counts.to_slice()})
-        if self._system is not None and self._last_emitted:
-            yield Holds(self._end_ms, self._system)
+        yield Tick(self._end_ms, loads={self.load: self._counts.to_slice()})
+        if self.system is not None and self._last_emitted:
+            yield Holds(self._end_ms, self.system)
 
     def _emit_tick(self) -> Iterator[Tick | Holds]:
         """Yields the current tick, and the locks' holders if they changed, then begins the next tick."""
         end_ms = self._end_ms
-        yield Tick(end_ms, loads={self._load: self._counts.to_slice()})
-        if self._system is not None and self._last_emitted != tuple(self._held.values()):
+        yield Tick(end_ms, loads={self.load: self._counts.to_slice()})
+        if self.system is not None and self._last_emitted != tuple(self._held.values()):
             self._last_emitted = tuple(self._held.values())
-            yield Holds(end_ms, self._system, self._last_emitted)
+            yield Holds(end_ms, self.system, self._last_emitted)
         self._counts = _TickCounts()
         self._end_ms = end_ms + TICK_MS
+
+
+def load_ticks(path: Path, ticker: TickBuilder) -> Iterable[Tick | Holds]:
+    """Returns a history's outcome counts per tick and its holders of locks, as `compute_ticks` does.
+
+    For a long history, which takes minutes, the result is cached on disk.
+    """
+    if not is_long(path):
+        return compute_ticks(path, ticker)
+    file = path.with_name(CACHE_FILE)
+    source = _build_cache_key(path, ticker)
+    with suppress(OSError, msgspec.DecodeError, *DECOMPRESSION_ERRORS):
+        cache = decode_stored(gzip.decompress(file.read_bytes()), _TickCache)
+        if cache.source == source:
+            return cache.ticks
+    documents = list(compute_ticks(path, ticker))
+    _save_cache(file, _TickCache(source, documents))
+    return documents
+
+
+def read_events_and_cache_ticks(path: Path, ticker: TickBuilder) -> Iterator[Event]:
+    """Yields a history's events. Once all are consumed, it saves their ticks for `load_ticks`."""
+    source = _build_cache_key(path, ticker)
+
+    def iter_batches() -> Iterator[list[Event]]:
+        documents: list[Tick | Holds] = []
+        events = iter(read_events(path))
+        while batch := list(islice(events, _BATCH_SIZE)):
+            yield batch
+            documents += ticker.advance(batch)
+        _save_cache(path.with_name(CACHE_FILE), _TickCache(source, [*documents, *ticker.finish()]))
+
+    return chain.from_iterable(iter_batches())
+
+
+def _build_cache_key(path: Path, ticker: TickBuilder) -> str:
+    """Returns a key that changes with the history file's size or modification time, or the arguments."""
+    stat = path.stat()
+    return f"{stat.st_size} {stat.st_mtime_ns} {ticker.since_ms} {ticker.load} {ticker.system}"
+
+
+def _save_cache(file: Path, cache: _TickCache) -> None:
+    """Writes the ticks to the file as compressed JSON, and ignores a failure to write."""
+    with suppress(OSError):  # Without the cache, the next replay only takes longer.
+        replace_file(file, gzip.compress(msgspec.json.encode(cache), 1))
+
+
+def compute_ticks(path: Path, ticker: TickBuilder) -> Iterator[Tick | Holds]:
+    """Yields a history's ticks and the changes of its locks' holders. Raises HistoryError."""
+    for change in ticker.advance(read_events(path)):
+        second = (change.at_ms - ticker.since_ms) // 1000
+        if second >= 60:  # The replay of a shorter run takes only a moment.
+            report_progress(f"building the replay, at second {second:,} of the run")
+        yield change
+    yield from ticker.finish()
 
 
 def _update_tenures(held: dict[tuple[str, str], Hold], event: Event, since_ms: int) -> None:

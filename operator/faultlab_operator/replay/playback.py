@@ -32,7 +32,7 @@ from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.replay.members import MemberTracker
-from faultlab_operator.replay.operations import load_ticks, read_events_and_cache_ticks
+from faultlab_operator.replay.operations import TickBuilder, load_ticks, read_events_and_cache_ticks
 from faultlab_operator.replay.outages import find_outages, find_startup_outages
 from faultlab_operator.replay.pods import map_members_to_systems
 from faultlab_operator.replay.proofs import extract_proofs
@@ -54,6 +54,7 @@ from faultlab_operator.runs.record import (
     ARTIFACTS,
     HISTORY_FILE,
     RunRecord,
+    drop_teardown_events,
     read_record,
     read_run_events,
 )
@@ -69,10 +70,7 @@ class RecordedRun:
         """Reads the directory. Raises RecordError if it is not a run's."""
         self.directory = directory
         self.record: RunRecord = read_record(directory)
-        events = read_run_events(directory)
-        done_at = next((event.wall_time for event in events if event.subject == "Done"), "9")
-        # Events during teardown are not part of the run.
-        self.events = [event for event in events if event.wall_time <= done_at]
+        self.events = drop_teardown_events(read_run_events(directory))
         self.began_ms = parse_unix_ms(self.record.started_at) or 0
         self.verdict = find_verdict(directory)
 
@@ -339,21 +337,19 @@ def read_history_for_replay(directory: Path) -> Iterator[Event]:
     Once all events are consumed, the statistics for each time slice are saved in a cache file for
     `build_replay`. Nothing is saved if the load never started.
     """
-    run = RecordedRun(directory)
     path = directory / HISTORY_FILE
-    since_ms = parse_unix_ms(run.record.load_started_at)
+    ticker = _create_tick_builder(RecordedRun(directory))
+    return read_events(path) if ticker is None else read_events_and_cache_ticks(path, ticker)
+
+
+def _create_tick_builder(run: RecordedRun) -> TickBuilder | None:
+    """Returns a new builder for the ticks of the run's history, or None if its load never started."""
+    record = run.record
+    since_ms = parse_unix_ms(record.load_started_at)
     if since_ms is None:
-        return read_events(path)
-    return read_events_and_cache_ticks(
-        path, since_ms, _get_load_id(run), _find_history_writers(run)[1], _create_request_classifier(run)
-    )
-
-
-def _create_request_classifier(run: RecordedRun) -> RequestClassifier | None:
-    """Returns a classifier with the scenario's rules for failed requests, or None unless the load sends
-    requests.
-    """
-    return RequestClassifier((), run.record.scenario_spec) if run.record.is_request_load else None
+        return None
+    requests = RequestClassifier((), record.scenario_spec) if record.is_request_load else None
+    return TickBuilder(since_ms, _get_load_id(run), _find_history_writers(run)[1], requests)
 
 
 def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator[Change]:
@@ -362,19 +358,19 @@ def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator
     A damaged history ends them with a mark that says so, and a missing one yields nothing.
     """
     path = run.directory / HISTORY_FILE
-    since_ms = parse_unix_ms(run.record.load_started_at)
-    if since_ms is None or not path.exists():
+    ticker = _create_tick_builder(run)
+    if ticker is None or not path.exists():
         return
-    load = _get_load_id(run)
+    since_ms = ticker.since_ms
     try:
-        yield from load_ticks(
-            path, since_ms, load, _find_history_writers(run)[1], _create_request_classifier(run)
-        )
+        yield from load_ticks(path, ticker)
         for kind in dict.fromkeys(run.record.kinds.values()):
             if kind in SYSTEMS:
                 yield from SYSTEMS[kind].display.missing_marks(marks, read_events(path), since_ms)
     except HistoryError as error:
-        yield Mark(since_ms, "HistoryDamaged", f"throughput is shown only in part: {error}", "news", load)
+        yield Mark(
+            since_ms, "HistoryDamaged", f"throughput is shown only in part: {error}", "news", ticker.load
+        )
 
 
 def main() -> int:

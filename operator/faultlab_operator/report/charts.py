@@ -6,9 +6,15 @@ from itertools import chain
 from markupsafe import Markup
 
 from faultlab_operator.report.series import Bucket, Buckets, RoleSpan
-from faultlab_operator.report.svg import LinearScale, area, compute_ticks, element, polyline
+from faultlab_operator.report.svg import LinearScale, area, element, polyline
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
+from faultlab_operator.report.time_axis import (
+    BOTTOM,
+    TOP,
+    TimeAxis,
+    draw_chart,
+    draw_linear_axis,
+)
 
 HEIGHT = 260
 LANE_HEIGHT = 26
@@ -47,9 +53,7 @@ def draw_throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None
     ground = to_points([0] * len(columns))
     reads = to_points([bucket.reads for bucket in columns])
     both = to_points([bucket.reads + bucket.writes for bucket in columns])
-    axis = draw_value_axis(
-        time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 5)], "operations/s"
-    )
+    axis = draw_linear_axis(time_axis, y, 5, "operations/s")
     body = [
         area(reads, ground, "reads"),
         area(both, reads, "writes"),

@@ -12,9 +12,15 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.verdict_hooks import CounterSeries
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report.series import MAX_BUCKETS
-from faultlab_operator.report.svg import LinearScale, area, compute_ticks, polyline
+from faultlab_operator.report.svg import LinearScale, area, polyline
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
+from faultlab_operator.report.time_axis import (
+    BOTTOM,
+    TOP,
+    TimeAxis,
+    draw_chart,
+    draw_linear_axis,
+)
 
 HEIGHT: Final = 200
 MAX_CHARTS: Final = 4
@@ -75,7 +81,5 @@ def _draw_rates(title: str, time_axis: TimeAxis, columns: list[_Column]) -> Mark
         area(requests, [(requests[0][0], y(0)), (requests[-1][0], y(0))], "reads"),
         polyline(counted, "refused"),
     ]
-    axis = draw_value_axis(
-        time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 4)], "per second"
-    )
+    axis = draw_linear_axis(time_axis, y, 4, "per second")
     return draw_chart(time_axis, HEIGHT, f"{title} per second over time", axis, body, with_labels=False)

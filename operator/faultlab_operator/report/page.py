@@ -97,7 +97,7 @@ def render_report(
         "diagnostics": render_diagnostics(run, findings or Diagnosis(), time_axis, has_passed=has_passed),
         **_draw_load_charts(run, time_axis, buckets),
         "description": description,
-        "statistics": list_statistics(verdict, summary),
+        "statistics": list_statistics(verdict),
         "glossary": _build_glossary(run, verdict, description),
         "parts": [(part.name, part.expected, part.why, part.happened) for part in verdict.parts],
         "lanes": "" if run.record.is_request_load else draw_role_lanes(run, time_axis),
@@ -158,7 +158,7 @@ def _build_glossary(run: RecordedRun, verdict: VerdictDocument, description: str
     """Renders the definitions of the terms that occur in the report's summary, story, checks and tables."""
     summary = verdict.lesson
     texts = [summary.happened, summary.cause, *summary.remarks, *(figure.label for figure in summary.figures)]
-    texts += [description, *verdict.story, *(name for name, _ in list_statistics(verdict, summary))]
+    texts += [description, *verdict.story, *(name for name, _ in list_statistics(verdict))]
     texts += [check.name for check in verdict.checks]
     for table in verdict.tables:
         if not table.folded:

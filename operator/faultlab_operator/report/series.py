@@ -24,8 +24,6 @@ class Bucket:
 
     reads: int = 0
     """Successful reads, and compare-and-sets that found another value."""
-    unequal: int = 0
-    """The compare-and-sets among `reads`."""
     writes: int = 0
     """Successful writes, and compare-and-sets that swapped."""
     gone: int = 0
@@ -74,7 +72,6 @@ def bucket_operations(operations: Sequence[Operation], lost_writes: Iterable[Ope
     for tick in {*counts.reads, *counts.unequal, *counts.writes, *counts.refused, *counts.unknown}:
         bucket = buckets[(tick * TICK_NS - start) // width]
         bucket.reads += counts.reads[tick] + counts.unequal[tick]
-        bucket.unequal += counts.unequal[tick]
         bucket.writes += counts.writes[tick]
         bucket.refused += counts.refused[tick]
         bucket.unknown += counts.unknown[tick]

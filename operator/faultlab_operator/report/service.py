@@ -15,8 +15,15 @@ from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.judge.windows import find_fault_windows, read_load_changes
 from faultlab_operator.report.series import MAX_BUCKETS
-from faultlab_operator.report.svg import LinearScale, area, compute_ticks, polyline
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
+from faultlab_operator.report.svg import LinearScale, area, polyline
+from faultlab_operator.report.time_axis import (
+    BOTTOM,
+    TOP,
+    TimeAxis,
+    draw_chart,
+    draw_linear_axis,
+    draw_value_axis,
+)
 
 HEIGHT: Final = 230
 LATENCY_HEIGHT: Final = 190
@@ -87,9 +94,7 @@ class RequestCharts:
             polyline(self._to_step_points(time_axis, y, failed), "refused") if any(failed) else "",
             polyline(self._to_step_points(time_axis, y, hanging), "unknown") if any(hanging) else "",
         ]
-        axis = draw_value_axis(
-            time_axis, [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, 5)], "requests/s"
-        )
+        axis = draw_linear_axis(time_axis, y, 5, "requests/s")
         return draw_chart(time_axis, HEIGHT, "Requests per second over time", axis, body, with_labels=True)
 
     def draw_latency(self, time_axis: TimeAxis) -> Markup:

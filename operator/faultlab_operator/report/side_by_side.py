@@ -27,7 +27,7 @@ MAX_BRIEF_ROWS: Final = 5
 
 DESCRIPTIVE_FIELDS: Final = ("title", "description", "alternatives", "unpreventable", "invocation")
 """Spec fields that do not affect a run."""
-_FILLED_IN: Final = (".preventedBy", ".adHoc", ".forbidden", ".locustfile.leftBehind")
+_FILLED_IN: Final = (".preventedBy", ".forbidden", ".locustfile.leftBehind")
 """Fields that `faultlab run` derives from the other settings, or from files that the load does not use."""
 _NOT_BRIEF: Final = ("expect[", "seed")
 """The settings that say how a run is judged and repeated, rather than what is compared."""

@@ -56,16 +56,12 @@ def compute_ticks(low: float, high: float, approximate_count: int) -> list[float
     return [round(index * step, 10) for index in range(first, math.floor(high / step + 1e-9) + 1)]
 
 
-def polyline(points: Sequence[tuple[float, float]], class_: str) -> str:
+def polyline(points: Sequence[tuple[float, float]], class_: str, *, closed: bool = False) -> str:
     """Returns a path through the points, or an empty string without any."""
     path = " L".join(f"{_format_value(x)},{_format_value(y)}" for x, y in points)
-    return element("path", d=f"M{path}", class_=class_) if points else ""
+    return element("path", d=f"M{path}Z" if closed else f"M{path}", class_=class_) if points else ""
 
 
 def area(upper: Sequence[tuple[float, float]], lower: Sequence[tuple[float, float]], class_: str) -> str:
     """Returns the filled area between two lines, or an empty string without any points."""
-    points = [*upper, *reversed(lower)]
-    if not points:
-        return ""
-    path = " L".join(f"{_format_value(x)},{_format_value(y)}" for x, y in points)
-    return element("path", d=f"M{path}Z", class_=class_)
+    return polyline([*upper, *reversed(lower)], class_, closed=True)

@@ -118,6 +118,12 @@ def draw_value_axis(time_axis: TimeAxis, labels: Sequence[tuple[float, str]], un
     return lines
 
 
+def draw_linear_axis(time_axis: TimeAxis, y: LinearScale, tick_count: int, unit: str) -> list[Markup]:
+    """Draws a value axis with about `tick_count` round numbers."""
+    labels = [(y(value), f"{value:g}") for value in compute_ticks(0, y.high, tick_count)]
+    return draw_value_axis(time_axis, labels, unit)
+
+
 def _draw_time_axis(time_axis: TimeAxis, bottom: float) -> list[Markup]:
     """Returns the SVG elements of the axis at height `bottom`: its line, labelled ticks and caption."""
     elements = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=bottom, y2=bottom)]

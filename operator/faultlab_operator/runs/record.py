@@ -28,6 +28,7 @@ from faultlab.masking.manifests import ManifestSecrets, omit_data_files
 from faultlab.masking.masker import Masker
 from faultlab_kube.merge_patch import apply_merge_patch
 from faultlab_operator.common.pod_problems import Crash, UnreadyContainer
+from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.runs.aftermath import Aftermath
 from faultlab_operator.runs.decoding import decode_stored, read_numbered
 from faultlab_operator.runs.early_end import EarlyEnd
@@ -413,3 +414,15 @@ def replace_file(path: Path, content: bytes) -> None:
     except OSError:
         temporary.unlink(missing_ok=True)  # half a file on a full disk
         raise
+
+
+def drop_teardown_events(events: list[RunEvent]) -> list[RunEvent]:
+    """Returns the events up to the phase Done, or all of them if the run never reached that phase.
+
+    Later events belong to the teardown, during which members hand leadership on.
+    """
+    ends = [event for event in events if event.type == "PhaseChanged" and event.subject == "Done"]
+    if not ends:
+        return events
+    done_ns = parse_wall_ns(ends[0].wall_time)
+    return [event for event in events if parse_wall_ns(event.wall_time) <= done_ns]

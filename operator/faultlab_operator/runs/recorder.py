@@ -8,7 +8,6 @@ import errno
 import logging
 import os
 import zlib
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, BinaryIO, Literal
 
@@ -33,6 +32,7 @@ CHECKPOINTS_PER_HALVING = 5_000
 Their digests are chained, so a later checkpoint still shows a difference at an earlier index.
 """
 
+_ENCODER = msgspec.json.Encoder()
 _Identity = tuple[object, ...]
 
 
@@ -47,7 +47,7 @@ class Recorder:
         Unwritten events are missing from the run.
         """
         existing = read_run_events(directory)
-        lines = _encode_lines(existing)
+        lines = _ENCODER.encode_lines(existing)
         self._bytes = len(lines)
         self._file: BinaryIO | None = None
         try:
@@ -171,7 +171,7 @@ class Recorder:
                 msgspec.structs.replace(event, time_ns=parse_wall_ns(event.wall_time) - start)
                 for event in events
             ]
-        replace_file(self._path, _encode_lines(events))
+        replace_file(self._path, _ENCODER.encode_lines(events))
         if self._file is not None:
             self._file.close()
             self._file = self._path.open("ab", buffering=0)
@@ -202,15 +202,3 @@ def _make_identity(event: RunEvent) -> _Identity:
         event.source, event.type, event.subject, event.wall_time, event.incarnation, event.term, event.index,
         content, event.role, event.message if event.source == "scenario" else "",
     )  # fmt: skip
-
-
-def _encode_lines(events: list[RunEvent]) -> bytes:
-    """Returns the events as newline-delimited JSON."""
-    return b"".join(_iter_encoded(events))
-
-
-def _iter_encoded(events: list[RunEvent]) -> Iterator[bytes]:
-    """Yields each event's JSON, followed by a line break as a separate chunk."""
-    for event in events:
-        yield msgspec.json.encode(event)
-        yield b"\n"

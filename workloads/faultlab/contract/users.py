@@ -94,7 +94,7 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
     misses: tuple[Miss, ...] = ()
     """What the file asked for, and would have found on the user's machine."""
     audits: tuple[Audit, ...] = ()
-    """One for each audit and process. Earlier releases list a failed assertion among the `exceptions`."""
+    """One for each audit and process. Empty if not measured."""
     may_audit: bool = False
     """Whether the file has an assertion, and a listener for the end of the load."""
     waited_s: float = ENDING_LIMIT_S

@@ -84,10 +84,7 @@ def check_mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
 def _find_longest_overlap_ns(
     overlap_starts: Sequence[tuple[RunEvent, TwoHolders]], events: Sequence[RunEvent]
 ) -> int | None:
-    """Returns the length of the longest overlap; None unless the guard reported the end of every overlap.
-
-    Older releases did not report the ends.
-    """
+    """Returns the length of the longest overlap; None unless the guard reported the end of every overlap."""
     ended = {
         holders: event.time_ns
         for event, holders in with_facts(events, TwoHolders)

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
+from faultlab.contract.run import RUN_FORMAT
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs import comparison, reports
@@ -191,3 +192,18 @@ def test_a_refused_attempt_does_not_hide_the_last_real_run(lab: Cluster, tmp_pat
     )
     lab.answers[proxied("v1/runs")] = {"runs": [mistyped]}
     assert "unknown field" in fetch(lab, tmp_path / "only")[1]
+
+
+def test_the_run_of_a_later_release_is_refused(lab: Cluster, tmp_path: Path) -> None:
+    later = {"format": RUN_FORMAT + 1, "verdict": {"of": "another shape"}}
+    lab.answers[proxied("v1/runs/aaaa2222-x/artifacts/verdict.json")] = later
+    with pytest.raises(CliError, match="later release"):
+        reports.fetch_report(
+            OperatorPod(lab.kube()),
+            Console(quiet=True),
+            "s",
+            namespace="ns",
+            uid=None,
+            out=tmp_path,
+            open_page=False,
+        )

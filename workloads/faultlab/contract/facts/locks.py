@@ -35,7 +35,7 @@ class LateWrite(Facts, frozen=True):
     accepted: bool
     """Whether the register that checks fencing tokens took the write."""
     token: int | None = None
-    """The writer's fencing token; None if the lock has none, and in runs of earlier releases."""
+    """The writer's fencing token; None if the lock has none, or if not measured."""
     highest_token: int | None = None
     """The highest token that the guard had seen by then."""
 

@@ -23,7 +23,7 @@ from faultlab.contract.web_ui import (
     Tick,
 )
 from faultlab.history.events import Event, write_events
-from faultlab_operator.replay.operations import compute_ticks
+from faultlab_operator.replay.operations import TickBuilder, compute_ticks
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, read_record, write_record
@@ -183,7 +183,11 @@ def test_operations_count_in_the_tick_in_which_they_were_answered(tmp_path: Path
             event(2, "info", 240), event(1, "fail", 510),
         ],
     )  # fmt: skip
-    found = [tick.loads["load"] for tick in compute_ticks(path, 1000, "load", None) if isinstance(tick, Tick)]
+    found = [
+        tick.loads["load"]
+        for tick in compute_ticks(path, TickBuilder(1000, "load", None))
+        if isinstance(tick, Tick)
+    ]
     assert [(load_slice.ok, load_slice.fail, load_slice.info) for load_slice in found] == [
         (1, 0, 1),
         (0, 0, 0),
@@ -202,7 +206,11 @@ def test_whoever_acquired_a_lock_holds_it_until_it_is_released(tmp_path: Path) -
             event(1, "invoke", 700, "acquire"),
         ],
     )  # fmt: skip
-    found = [change for change in compute_ticks(path, 1000, "load", "locks") if isinstance(change, Holds)]
+    found = [
+        change
+        for change in compute_ticks(path, TickBuilder(1000, "load", "locks"))
+        if isinstance(change, Holds)
+    ]
     assert found == [Holds(1010, "locks", (Hold("k", "pod", 1, 33, acquired_ms=1010),)), Holds(1300, "locks")]
 
 
@@ -295,5 +303,5 @@ def test_only_a_long_replay_reports_progress(
         events.append(Event(0, "invoke", "read", "k", None, second * 10**9))
         events.append(Event(0, "ok", "read", "k", None, second * 10**9 + 1000))
     write_events(tmp_path / HISTORY_FILE, events)
-    assert list(compute_ticks(tmp_path / HISTORY_FILE, BEGAN_MS, "load", None))
+    assert list(compute_ticks(tmp_path / HISTORY_FILE, TickBuilder(BEGAN_MS, "load", None)))
     assert bool(messages) == is_reported
