@@ -425,7 +425,6 @@ class ServiceRecord(msgspec.Struct, frozen=True, rename="camel"):
 class VerdictDocument(msgspec.Struct, frozen=True, rename="camel", kw_only=True):
     """`verdict.json`."""
 
-    format: int = RUN_FORMAT
     verdict: Verdict
     reasons: tuple[str, ...]
     scenario: str
@@ -489,6 +488,8 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel", kw_only=True)
     """Whether the scenario's `timeout` ended the run. Only present with the doubt `notStarted`."""
     failover_at_most_ms: float | None = None
     """An upper bound of the failover. Set only if writes were too sparse for `failover_ms`."""
+    format: int = RUN_FORMAT
+    """Not the first field, because the command recognizes its own files by how they begin."""
 
 
 class Headline(msgspec.Struct, frozen=True, rename="camel"):
