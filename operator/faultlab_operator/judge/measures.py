@@ -151,6 +151,7 @@ _DECLARED: Final[Sequence[Check[DurationMeasure]]] = (
         held="the takeover was fast",
         violated="the takeover was too slow",
         depends_on_cpu=True,
+        needs_faults=True,
         by=DurationMeasure(_measure_failover, "the failover stopped writes for"),
     ),
     Check(
@@ -161,6 +162,7 @@ _DECLARED: Final[Sequence[Check[DurationMeasure]]] = (
         held="the outage was short",
         violated="the outage was too long",
         depends_on_cpu=True,
+        needs_faults=True,
         by=DurationMeasure(_measure_unavailability, "the longest outage lasted"),
     ),
 )

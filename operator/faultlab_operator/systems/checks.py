@@ -156,6 +156,12 @@ class Check(Generic[ByT]):
     """Whether `faultlab find` expects the check, without further fields, in each experiment on a service."""
     spared_by: tuple[str, ...] = ()
     """The kinds of fault, such as `ClockFault`, under which the check is no default."""
+    needs_faults: bool = False
+    """Whether a run without faults cannot decide the check, so that a search's control run leaves it out."""
+    suits_any_fault: bool = True
+    """False if the right result depends on the fault, so that a search cannot carry the check over."""
+    compares_with_start: bool = False
+    """Whether it compares a run's end with its start, so that time alone, without a fault, may break it."""
 
     def __post_init__(self) -> None:
         needed = ["name", "question", "held", "violated"]

@@ -270,6 +270,7 @@ _DECLARED: Final = (
         question="Did another member take over?",
         held="another member took over",
         violated="no other member took over",
+        suits_any_fault=False,
         by=ExpectationRule(_check_leader_changed),
     ),
     Check(
@@ -279,6 +280,7 @@ _DECLARED: Final = (
         violated="the leader changed",
         anomaly="leaderDisrupted",
         depends_on_cpu=True,
+        suits_any_fault=False,
         by=ExpectationRule(_check_leader_unchanged),
     ),
     *_decide_all(MEASURES, ExpectationRule(_check_duration_limit)),

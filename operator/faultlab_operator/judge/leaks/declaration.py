@@ -23,6 +23,7 @@ NO_LEAKS: Final = Check(
     severity=20,
     depends_on_cpu=True,
     options=("of", "tolerance", "drainTimeout"),
+    compares_with_start=True,
     by=None,
 )
 

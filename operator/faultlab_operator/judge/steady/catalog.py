@@ -127,6 +127,7 @@ _DECLARED: Final = (
         severity=60,
         depends_on_cpu=True,
         example={"atMost": "10s"},
+        needs_faults=True,
         by=BoundRule(),
     ),
 )
@@ -159,6 +160,7 @@ WORK_RESUMES: Final = Check(
     "restarted.",
     severity=50,
     options=("drainTimeout", "baseline"),
+    compares_with_start=True,
     by=None,
 )
 ERRORS_STOP: Final = Check(
@@ -173,6 +175,8 @@ ERRORS_STOP: Final = Check(
     remedy=WORK_RESUMES.remedy,
     severity=40,
     options=("drainTimeout",),
+    needs_faults=True,
+    compares_with_start=True,
     by=None,
 )
 AFTERMATH_CHECKS: Final = {check.name: check for check in (WORK_RESUMES, ERRORS_STOP)}
