@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 STANDARD_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-_INFO_OPTIONS = frozenset(("-v", "--version", "-h", "--help", "--test-memory", "--check-system"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,8 +21,6 @@ class Image:
     command: tuple[str, ...] = ()
     """The default command."""
     env: Mapping[str, str] = field(default_factory=dict)
-    appended: tuple[str, ...] = ()
-    """Options appended to `command`'s program, unless the container gives the first of them itself."""
     entrypoint: tuple[str, ...] = ()
     """Precedes the command line of a container that has no `command`."""
     working_dir: str = "/"
@@ -75,17 +72,7 @@ class Image:
             argv = [*self.entrypoint, *self.command, *args]
         else:
             raise ValueError(f"image {self.pattern!r} has no default command; set `command` in the container")
-        return [self.local_program(argv[0]), *argv[1:], *self._get_appended_options(argv)]
-
-    def _get_appended_options(self, argv: Sequence[str]) -> tuple[str, ...]:
-        """Returns the options to append to a command line that runs the image's default program.
-
-        Returns none if the command only asks for information or already has the first of the options.
-        """
-        is_default_program = self.command and os.path.basename(argv[0]) == self.command[0]
-        if not is_default_program or any(word in _INFO_OPTIONS or word in self.appended[:1] for word in argv):
-            return ()
-        return self.appended
+        return [self.local_program(argv[0]), *argv[1:]]
 
     def local_program(self, program: str) -> str:
         """Maps a path in the real image (`/usr/local/bin/etcd`) to this image's program of that name.

@@ -29,17 +29,11 @@ class ImageTable:
     settings: ImageSettings | None = None
 
     def find(self, name: str) -> Image:
-        """Returns the image for a name in a pod's spec, pulling it if necessary. Raises ImageError."""
+        """Returns the fixed image for a name in a pod's spec. Raises UnknownImage."""
         full = normalize(name)
         for image in self.images:
             if fnmatchcase(full, image.pattern):
                 return image
-        if self.settings is not None:
-            from faultlab_embedded.images.resolver import Resolver  # Deferred to keep start-up fast.
-
-            resolution = Resolver(self.settings).resolve(name)
-            # The scripts that adapt a program to containers must not shadow it outside of one.
-            return replace(resolution.to_image(), path=tuple(resolution.directories), entrypoint=())
         known = ", ".join(image.pattern for image in self.images) or "none"
         raise UnknownImage(
             f'failed to resolve image "{name}": the embedded world has no registry, only local programs;'

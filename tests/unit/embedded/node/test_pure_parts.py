@@ -178,17 +178,9 @@ def test_image_command_serves_only_where_the_container_has_none() -> None:
         Image("x", ()).argv([], ["--flag"])
 
 
-def test_what_the_real_image_builds_in_is_appended_unless_the_container_says_otherwise() -> None:
-    image = Image("redis:*", (), command=("redis-server",), appended=("--protected-mode", "no"))
-    assert image.argv([], []) == ["redis-server", "--protected-mode", "no"]
-    assert image.argv(["redis-server", "/c/my.conf"], [])[1:] == [
-        "/c/my.conf",
-        "--protected-mode",
-        "no",
-    ]
-    assert image.argv([], ["/c/my.conf"])[:2] == ["redis-server", "/c/my.conf"]
-    for asked in (["redis-server", "--protected-mode", "yes"], ["redis-server", "--version"], ["redis-cli"]):
-        assert image.argv(asked, []) == asked
+def test_an_image_runs_its_program_on_a_configuration_file_and_survives_serialization() -> None:
+    image = Image("redis:*", (), command=("redis-server",))
+    assert image.argv([], ["/c/my.conf"]) == ["redis-server", "/c/my.conf"]
     assert ImageTable.from_json(ImageTable((image,)).to_json()).images == (image,)
 
 
