@@ -7,7 +7,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS, collect_system_checks
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.systems.checks import Check, Measure, make_default_phrases
+from faultlab_operator.systems.checks import Check, Measure
 
 SYSTEM_MEASURES: Final[Mapping[str, Check[Measure]]] = collect_system_checks(Measure)
 """The measures of all system kinds, by name."""
@@ -25,8 +25,9 @@ def get_declaration(check_name: str) -> Check[Any]:
     if check is not None:
         return check
     name = check_name or "a check"
-    held, violated = make_default_phrases(name)
-    return Check(name=name, question=f"Did {name} hold?", held=held, violated=violated, by=None)
+    return Check(
+        name=name, question=f"Did {name} hold?", held=f"{name} held", violated=f"{name} was violated", by=None
+    )
 
 
 def find_check_for_anomaly(anomaly: str) -> str:

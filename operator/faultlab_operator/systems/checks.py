@@ -182,8 +182,3 @@ class Check(Generic[ByT]):
     def with_decider(self, by: OtherT) -> "Check[OtherT]":
         """Returns a copy of the check whose `by`, which decides it, is replaced."""
         return Check(**{**vars(self), "by": by})
-
-
-def make_default_phrases(name: str) -> tuple[str, str]:
-    """Returns the texts (`held`, `violated`) for a check of which only the name is known."""
-    return f"{name} held", f"{name} was violated"
