@@ -13,14 +13,15 @@ from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
 from faultlab.text import format_count
-from faultlab_operator.systems.contract import Finding, Judge
+from faultlab_operator.systems.checks import CheckOutcome
+from faultlab_operator.systems.contract import Judge
 
 NAME: Final = "contentsAgree"
 
 
-def check_no_events(_events: Sequence[RunEvent]) -> tuple[int, Finding | None]:
+def check_no_events(_events: Sequence[RunEvent]) -> CheckOutcome:
     """Returns no finding: the guard reports no events about its data, so only the history is checked."""
-    return 0, None
+    return CheckOutcome(0)
 
 
 def check_contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord:
