@@ -4,7 +4,7 @@
 `services` (with their `service_shapes`), `stores` or `locks`, and lists its `experiments`. `planner` orders
 them, and `trials` turns them into Scenarios. `search` is the loop, `session` keeps its budget, `repairs`
 keeps the system healthy, `examiner` decides each experiment, and `findings` shrinks and repeats the failures.
-`runner` runs a Scenario, which `observations` reads.
+`runner` runs a Scenario, from which `observer` reads `observations`.
 
 `output` and `report` show the `results`, in the words of `summary` and `explanations`. `lease` keeps other
 searches away from the same pods, and `continuation` picks up an earlier search.

@@ -24,7 +24,8 @@ from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout
 from faultlab_operator.systems.existing.selection import find_workload
 from faultlab_search.find.lease import SearchLease
-from faultlab_search.find.observations import Observation, observe
+from faultlab_search.find.observations import Observation
+from faultlab_search.find.observer import observe
 from faultlab_search.find.subject import Subject
 
 RUNS_FOLDER: Final = "runs"

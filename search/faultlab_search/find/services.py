@@ -12,7 +12,6 @@ from faultlab_cli.cluster.kube import Document
 from faultlab_operator.common.containers import MESH_SIDECARS
 from faultlab_operator.faults import FAULT_CHECKS
 from faultlab_operator.faults.roles import MAX_TARGETS
-from faultlab_operator.judge.check_registry import list_default_checks
 from faultlab_operator.judge.steady.catalog import ERRORS_STOP, MIN_REQUESTS, OBSERVATION_S, WORK_RESUMES
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.scenario.expectation import MAX_BASELINE_LINKS
@@ -178,10 +177,12 @@ class Service(Subject):
         self, experiment: Experiment, control: Observation | None, independent_endpoints: Sequence[str]
     ) -> list[Document]:
         expect: list[Document] = [NO_ERRORS] if self.is_optional(experiment) else []
-        kinds = {entry["fault"]["kind"] for entry in experiment.timeline}
-        expect += [{"check": check} for check in list_default_checks(kinds)]
         if control is None:  # Only a run shows which links work steadily, and whether logs can be read.
             return expect
+        from faultlab_operator.judge.check_registry import list_default_checks  # `try` does without it.
+
+        kinds = {entry["fault"]["kind"] for entry in experiment.timeline}
+        expect += [{"check": check} for check in list_default_checks(kinds)]
         expect.append(self._expect_work(control, experiment.target))
         if not control.withheld_logs:
             expect.append({"check": ERRORS_STOP.name})

@@ -1,4 +1,7 @@
-"""Turns an experiment into a Scenario: its faults, and what is expected under them. Pure."""
+"""Turns an experiment into a Scenario: its faults, and what is expected under them. Pure.
+
+What only `find` needs is imported on first use, so that `try` starts quickly.
+"""
 
 import copy
 import math
@@ -9,8 +12,6 @@ from typing import Final
 from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
 from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
-from faultlab_operator.judge.checks.general import CHECKS
-from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
     AFTERMATH_CHECKS,
@@ -20,11 +21,9 @@ from faultlab_operator.judge.steady.catalog import (
     RESTARTS,
     WORK_RESUMES,
 )
-from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S, MIN_STEADY_RATE
 from faultlab_operator.runs.resource_usage import Resource
-from faultlab_operator.scenario.resource import MIN_OPERATIONS_PER_FAULT
 from faultlab_search.find.experiments import CLOCK_SKEW, NO_ERRORS, WRITTEN, Experiment, ShortPeriods
 from faultlab_search.find.observations import Growth, Observation, Violation
 from faultlab_search.find.results import Link
@@ -138,6 +137,8 @@ class Trial:
         # The chosen fields come first, so that a reader of the file sees them.
         spec = document["spec"] = {**chosen, **document["spec"], **chosen, "cleanup": "always"}
         if self.blocks_all_clients:
+            from faultlab_operator.scenario.resource import MIN_OPERATIONS_PER_FAULT
+
             spec.setdefault("minimumOperationsPerFault", MIN_OPERATIONS_PER_FAULT)
         if self.audit_timeout_s:
             spec.setdefault("auditTimeout", f"{self.audit_timeout_s}s")
@@ -344,6 +345,8 @@ class TrialBuilder:
 
     def count_users(self) -> int:
         """Returns the number of users in the trials that are built now."""
+        from faultlab_operator.loads.resource import LoadTestSpec
+
         return self.users or int(self._subject.load.get("users", LoadTestSpec.model_fields["users"].default))
 
 
@@ -376,6 +379,9 @@ def build_leak_trial(trial: Trial, growths: Sequence[Growth]) -> Trial:
 
 def _is_safety_check(name: str) -> bool:
     """Returns whether the check is about the data, rather than about time or errors."""
+    from faultlab_operator.judge.checks.general import CHECKS
+    from faultlab_operator.judge.invariants import INVARIANTS
+
     return name in INVARIANTS or (name in CHECKS and CHECKS[name].by.safety)
 
 

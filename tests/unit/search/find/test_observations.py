@@ -11,7 +11,8 @@ from faultlab.contract.users import KEEP_ALIVE_RACE
 from faultlab_operator.faults.process.resource import ProcessFault
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_operator.scenario.observation import observe_fault
-from faultlab_search.find.observations import Growth, Traffic, observe
+from faultlab_search.find.observations import Growth, Traffic
+from faultlab_search.find.observer import observe
 from faultlab_search.find.planner import list_experiments
 from faultlab_search.find.trials import TrialBuilder
 
