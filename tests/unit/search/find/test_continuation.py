@@ -1,6 +1,7 @@
 """`faultlab find --continue` keeps what an earlier search has shown, and none of its permissions."""
 
 import json
+import tarfile
 from dataclasses import replace
 
 import msgspec
@@ -15,6 +16,7 @@ from faultlab_search.find.results import FORMAT, Results, read_results
 
 from tests.support import ROOT
 from tests.support.sentences import assert_mentions
+from tests.support.stored_runs import RELEASED_HOMES
 from tests.unit.search.find.fakes import PASS, SHOP, Lab, fail, has_fault, is_short
 from tests.unit.search.find.test_command import serve
 
@@ -176,3 +178,18 @@ def test_a_search_without_a_format_is_read_in_todays_form(tmp_path, fields, stat
     (tmp_path / "find.json").write_text(json.dumps({"name": "shop", "seed": 1, "budgetS": 60, **fields}))
     results = read_results(tmp_path)
     assert (results.format, results.state, bool(results.fingerprints)) == (FORMAT, state, is_continued)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("release", "findings"), [("425405f", 1), ("26f43bf", 0), ("12392df", 1)])
+def test_the_search_of_each_release_opens_whole(tmp_path, release, findings):
+    archive = RELEASED_HOMES / f"home-{release}.txz"
+    if not archive.exists():
+        pytest.skip(f"there is no {archive}")
+    with tarfile.open(archive) as home:
+        member = next(member for member in home if member.name.endswith("search/find.json"))
+        content = home.extractfile(member).read()
+    (tmp_path / "find.json").write_bytes(content)
+    results = read_results(tmp_path)
+    assert (results.state, len(results.findings)) == ("finished", findings)
+    assert len(results.experiments) == len(json.loads(content)["experiments"])
