@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from faultlab.text import join_names
+from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.runs.resource_usage import Resource
 from faultlab_search.find.experiments import Experiment
 from faultlab_search.find.findings import Findings, find_again
@@ -21,7 +22,6 @@ from faultlab_search.find.services import Service
 from faultlab_search.find.session import OutOfTime, Run, Session
 from faultlab_search.find.subject import Subject
 from faultlab_search.find.trials import (
-    LASTING_CHECKS,
     PROMPT_RECOVERY_S,
     RECOVERY_S,
     Trial,
@@ -213,7 +213,7 @@ class Examiner:
             baseline = self._repairs.run_baseline(trial, sign.observation)
             if baseline is None:
                 return
-            if any(violation.check not in LASTING_CHECKS for violation in baseline.violations):
+            if not all(get_declaration(found.check).compares_with_start for found in baseline.violations):
                 is_finding = bool(sign.observation.proofs - baseline.proofs)
                 self._findings.stop_at_control(trial, baseline)
             self._session.usual_violations |= {(found.check, found.part) for found in baseline.violations}

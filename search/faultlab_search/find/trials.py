@@ -7,7 +7,7 @@ import copy
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Any, Final
 
 from faultlab.text import format_count
 from faultlab_cli.cluster.kube import Document
@@ -15,7 +15,6 @@ from faultlab_operator.faults import FAULT_CHECKS, list_kinds_for_check
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
     AFTERMATH_CHECKS,
-    ERRORS_STOP,
     OBSERVATION_S,
     RECOVERED,
     RESTARTS,
@@ -24,6 +23,7 @@ from faultlab_operator.judge.steady.catalog import (
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S, MIN_STEADY_RATE
 from faultlab_operator.runs.resource_usage import Resource
+from faultlab_operator.systems.checks import Check
 from faultlab_search.find.experiments import CLOCK_SKEW, NO_ERRORS, WRITTEN, Experiment, ShortPeriods
 from faultlab_search.find.observations import Growth, Observation, Violation
 from faultlab_search.find.results import Link
@@ -51,12 +51,8 @@ MAX_OWN_EXPECTATIONS: Final = 8
 TIMEOUT_SLACK_S: Final = 60
 POD_REPLACEMENT_S: Final = 10
 """What a replacement of pods usually takes. Its fault's duration is only the longest wait."""
-LASTING_CHECKS: Final = (*AFTERMATH_CHECKS, NO_LEAKS.name)
-"""The checks that compare the end of a run with its start. A sound system may break them over time."""
 _RECONNECT_EVERY: Final = "2s"
 """Several times within a fault, so that old connections hide no outage."""
-_CHECKS_OF_FAULTS: Final = (RECOVERED, ERRORS_STOP.name, "failover", "unavailability")
-_CHECKS_OF_ONE_TIMELINE: Final = ("leaderChanged", "leaderUnchanged")
 
 
 @dataclass(frozen=True)
@@ -245,7 +241,7 @@ class TrialBuilder:
         """The run without faults, once it has passed."""
         self._own_bounds = frozenset((entry["check"], _get_part(entry)) for entry in spec.get("expect") or ())
         for entry in spec.get("expect") or ():
-            if entry["check"] in _CHECKS_OF_ONE_TIMELINE:
+            if not _get_check(entry).suits_any_fault:
                 self.notes.append(f"{entry['check']} is not checked, because it depends on the fault.")
             elif _find_bounded_faults(entry):
                 self._of_own_timeline.append(entry)
@@ -271,7 +267,7 @@ class TrialBuilder:
     def build_baseline(self, full: Trial, failed: Observation) -> Trial:
         """Returns a trial without faults that lasts as long as the full one, and as its failed run."""
         control = self.build_control("Watch the system for longer, without faults", full.seed)
-        lasting = [entry for entry in full.expect if entry["check"] in LASTING_CHECKS]
+        lasting = [entry for entry in full.expect if _get_check(entry).compares_with_start]
         length_s = max(failed.load_s, full.estimate_s(OBSERVATION_S) - full.audit_timeout_s)
         return replace(
             control,
@@ -377,6 +373,13 @@ def build_leak_trial(trial: Trial, growths: Sequence[Growth]) -> Trial:
     )
 
 
+def _get_check(entry: Document) -> Check[Any]:
+    """Returns the declaration of an expectation's check."""
+    from faultlab_operator.judge.check_registry import get_declaration
+
+    return get_declaration(entry["check"])
+
+
 def _is_safety_check(name: str) -> bool:
     """Returns whether the check is about the data, rather than about time or errors."""
     from faultlab_operator.judge.checks.general import CHECKS
@@ -398,7 +401,7 @@ def _find_bounded_faults(entry: Document) -> dict[str, int]:
 def _needs_faults(entry: Document) -> bool:
     """Returns whether an expectation cannot be decided in a run without faults."""
     periods = {entry.get("during"), entry.get("relativeTo")}
-    return bool(periods & {"fault", "after"}) or entry["check"] in _CHECKS_OF_FAULTS
+    return bool(periods & {"fault", "after"}) or _get_check(entry).needs_faults
 
 
 def _merge(own: Sequence[Document], defaults: Sequence[Document]) -> list[Document]:
