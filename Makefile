@@ -250,8 +250,9 @@ kind-down: ## Delete the kind cluster
 kind-logs: ## Collect logs and states of the kind cluster in results/kind/
 	@charts/kind.sh logs
 
-golden: golden-chart ## Write the golden files anew, after a change of chart, CRDs or a verdict's wording
-	FAULTLAB_UPDATE_GOLDEN=1 $(BIN)/pytest -q tests/unit/operator/judge/test_golden_stories.py
+golden: golden-chart ## Write the golden files anew, after a change of chart, CRDs, pods or a verdict's wording
+	FAULTLAB_UPDATE_GOLDEN=1 $(BIN)/pytest -q tests/unit/operator/judge/test_golden_stories.py \
+	  tests/unit/operator/children/test_golden_children.py
 
 # `make generate` runs only this, so that it never accepts a changed verdict unseen.
 golden-chart: install
