@@ -34,7 +34,7 @@ class Proposal(NamedTuple):
     verb: str
     """The first word of the Scenario's name."""
     why: str
-    count: int = 1
+    limit: int = 1
     """How many targets get it. An optional dependency always does."""
 
 

@@ -372,7 +372,7 @@ SERVICE_SHAPES: Final = (
             "The other replicas must take over when one pod dies.",
             "Add a readiness probe, and keep no state that only one pod has.",
         ),
-        proposal=Proposal("kill", "Other replicas must take over, and clients must reconnect.", count=6),
+        proposal=Proposal("kill", "Other replicas must take over, and clients must reconnect.", limit=6),
     ),
     # A worker that keeps up is often idle, so a plain kill would meet a job only by chance.
     ServiceShape(
@@ -538,7 +538,7 @@ SERVICE_SHAPES: Final = (
         _build_delay,
         [_FEW_ERRORS, {"check": "p99", "during": "fault", "atMost": "1s"}],
         proposal=Proposal(
-            "slow", "Latency adds up over the calls of a request, and fills connection pools.", count=2
+            "slow", "Latency adds up over the calls of a request, and fills connection pools.", limit=2
         ),
     ),
     ServiceShape(
@@ -557,7 +557,7 @@ SERVICE_SHAPES: Final = (
         partial(_build_on_all, "partition"),
         adjust=_allow_all_to_restart,
         symptom="silence",
-        proposal=Proposal("cut", "Without a timeout, requests hang when it falls silent.", count=3),
+        proposal=Proposal("cut", "Without a timeout, requests hang when it falls silent.", limit=3),
     ),
     ServiceShape(
         "zoneCut",

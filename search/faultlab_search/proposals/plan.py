@@ -96,7 +96,7 @@ def _add_scenarios(plan: Plan, subject: Subject, *, allows_data_loss: bool) -> N
         # The manifests need not show every call, so any member may depend on a fault's target.
         refusal = rule.find_refusal(experiment.timeline, subject.members) or experiment.refusal
         uses[proposal, bool(refusal)] += 1
-        if uses[proposal, bool(refusal)] > proposal.count and not subject.is_optional(experiment):
+        if uses[proposal, bool(refusal)] > proposal.limit and not subject.is_optional(experiment):
             continue
         named.add(experiment.component)
         name = shorten_name(f"{proposal.verb}-{experiment.component or subject.load['system']['name']}")
