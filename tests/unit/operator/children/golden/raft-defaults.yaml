@@ -166,19 +166,17 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-          - weight: 100
-            podAffinityTerm:
-              topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: raft
-                  app.kubernetes.io/instance: demo
-                  app.kubernetes.io/component: member
       containers:
-      - name: member
+      - securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          runAsNonRoot: true
+          capabilities:
+            drop:
+            - ALL
+          seccompProfile:
+            type: RuntimeDefault
+        name: member
         image: faultlab/faultlab:0.1.0
         imagePullPolicy: Never
         command:
@@ -186,6 +184,7 @@ spec:
         - raft
         - --config
         - /config/config.json
+        terminationMessagePolicy: FallbackToLogsOnError
         env:
         - name: POD_NAME
           valueFrom:
@@ -212,15 +211,6 @@ spec:
             memory: 64Mi
           limits:
             memory: 256Mi
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          runAsNonRoot: true
-          capabilities:
-            drop:
-            - ALL
-          seccompProfile:
-            type: RuntimeDefault
         livenessProbe:
           httpGet:
             path: /healthz
@@ -241,7 +231,6 @@ spec:
           timeoutSeconds: 1
           failureThreshold: 2
           successThreshold: 1
-        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - name: config
           mountPath: /config
@@ -262,6 +251,17 @@ spec:
           secretName: demo-peers
       - name: tmp
         emptyDir: {}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            podAffinityTerm:
+              topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: raft
+                  app.kubernetes.io/instance: demo
+                  app.kubernetes.io/component: member
   volumeClaimTemplates:
   - apiVersion: v1
     kind: PersistentVolumeClaim

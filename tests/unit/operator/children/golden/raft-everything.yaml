@@ -184,19 +184,17 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-          - weight: 100
-            podAffinityTerm:
-              topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: raft
-                  app.kubernetes.io/instance: demo
-                  app.kubernetes.io/component: member
       containers:
-      - name: member
+      - securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          runAsNonRoot: true
+          capabilities:
+            drop:
+            - ALL
+          seccompProfile:
+            type: RuntimeDefault
+        name: member
         image: registry.example:5000/lab/faultlab:next
         imagePullPolicy: IfNotPresent
         command:
@@ -204,6 +202,7 @@ spec:
         - raft
         - --config
         - /config/config.json
+        terminationMessagePolicy: FallbackToLogsOnError
         env:
         - name: POD_NAME
           valueFrom:
@@ -231,15 +230,6 @@ spec:
           limits:
             cpu: '2'
             memory: 1Gi
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          runAsNonRoot: true
-          capabilities:
-            drop:
-            - ALL
-          seccompProfile:
-            type: RuntimeDefault
         livenessProbe:
           httpGet:
             path: /healthz
@@ -260,7 +250,6 @@ spec:
           timeoutSeconds: 1
           failureThreshold: 2
           successThreshold: 1
-        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - name: config
           mountPath: /config
@@ -287,6 +276,17 @@ spec:
           secretName: demo-users
       - name: tmp
         emptyDir: {}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            podAffinityTerm:
+              topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: raft
+                  app.kubernetes.io/instance: demo
+                  app.kubernetes.io/component: member
   volumeClaimTemplates:
   - apiVersion: v1
     kind: PersistentVolumeClaim
