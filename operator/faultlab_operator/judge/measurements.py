@@ -105,7 +105,7 @@ def measure(run: RecordedRun) -> Measurements:
         *find_deferred_writes(record, run.operations),
     ]
     systems = list(iter_system_runs(run, faults))
-    by_system = {system.name: system.kind.display.account(system.run) for system in systems}
+    by_system = {system.name: system.kind.display.report_section(system.run) for system in systems}
     under_load = by_system.get(record.system_under_load, ReportSection())
     return Measurements(
         run=run,

@@ -270,7 +270,7 @@ class Checks(NamedTuple):
 class Display(NamedTuple):
     """What reports and the web UI show of a system."""
 
-    account: Callable[[SystemRun], ReportSection] = lambda _: ReportSection()
+    report_section: Callable[[SystemRun], ReportSection] = lambda _: ReportSection()
     """Builds the system's section of a run's report. Pure."""
     live_views: Callable[[str, int, Mapping[str, MemberView]], tuple[Holds | Spread, ...]] = lambda *_: ()
     """Builds the system's extra views for the web UI from its id, the time and the members' views. Pure."""

@@ -99,7 +99,7 @@ class ModelRule(NamedTuple):
 
     singular: str
     """The text that follows "at least 1". Empty for `eventual`, whose damage is a number of keys."""
-    count: ReadCount | None = None
+    read_count: ReadCount | None = None
 
 
 def _declare(name: str, held: str, violated: str, by: ModelRule) -> Check[ModelRule]:
@@ -204,7 +204,7 @@ _DECLARED: Final = (
 )
 MODEL_CHECKS: Final = {check.name: check for check in _DECLARED}
 STOP_AT_FIRST_PROOF: Final = frozenset(
-    {"linearizable", *(check.name for check in _DECLARED if check.by.singular and not check.by.count)}
+    {"linearizable", *(check.name for check in _DECLARED if check.by.singular and not check.by.read_count)}
 )
 """The checks whose damage is dated by a single instance, however many there are."""
 
@@ -225,7 +225,7 @@ def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None,
     outcome = check_consistency(run.operations, model, time_limit_s=limit_s, healed_ns=healed_ns)
     evidence = build_cycle_evidence(outcome.anomaly, outcome.window, outcome.cycle, outcome.premises)
     result = _RESULTS.get(outcome.result) or "unknown"
-    count = MODEL_CHECKS[model].by.count
+    count = MODEL_CHECKS[model].by.read_count
     counted_reads = count.find(run.operations) if count and result != "unknown" else []
     return CheckRecord(
         model,
@@ -262,7 +262,7 @@ def _build_figures(outcome: ConsistencyResult, counted_reads: int) -> tuple[Figu
     """Returns the number of diverged keys or violating reads as a figure, if there is a usable count."""
     if outcome.consistency == "eventual":
         return (Figure("keysDiverged", "Keys that differ in the end", outcome.diverged_keys, harm=True),)
-    count = MODEL_CHECKS[outcome.consistency].by.count
+    count = MODEL_CHECKS[outcome.consistency].by.read_count
     # The count is a lower bound, so a zero beside a violation would mislead.
     if count and bool(counted_reads) == (outcome.result == "invalid"):
         return (Figure(count.figure, count.label, counted_reads, harm=True),)

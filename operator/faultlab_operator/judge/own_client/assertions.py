@@ -5,6 +5,8 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Final
 
+from msgspec.structs import replace
+
 from faultlab.contract.own_client import FailedAssertion
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage
@@ -42,7 +44,7 @@ def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion
     clause = make_one_line(first.message).removesuffix(".")
     if run.client_notes.misses:
         message = f'it found "{clause}", but the client lacked a file that was not sent'
-        return make_unknown(name, message, check=AUDIT.name)
+        return replace(make_unknown(name, message), check=AUDIT.name)
 
     count = format_times(len(failures))
     if any(assertion.is_last_recorded for _, assertion in run.client_notes.assertions):

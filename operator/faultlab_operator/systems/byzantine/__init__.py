@@ -75,5 +75,7 @@ SYSTEM: Final = _GROUP._replace(
         ),
     ),
     checks=Checks(CHECKS),
-    display=Display(account=build_report_section, leader_title="primary", glossary=GLOSSARY, drawing=DRAWING),
+    display=Display(
+        report_section=build_report_section, leader_title="primary", glossary=GLOSSARY, drawing=DRAWING
+    ),
 )

@@ -131,5 +131,5 @@ SYSTEM: Final = System(
         load_options=_get_load_options,
         sticky=_get_sticky_members,
     ),
-    display=Display(account=build_report_section),
+    display=Display(report_section=build_report_section),
 )

@@ -63,5 +63,5 @@ SYSTEM: Final = _GROUP._replace(
         copies_may_lag=_can_reads_miss_writes,
         dropped_on_arrival=lambda operations: find_overruled_writes(operations).writes,
     ),
-    display=Display(account=build_report_section, drawing=DRAWING),
+    display=Display(report_section=build_report_section, drawing=DRAWING),
 )

@@ -139,7 +139,7 @@ SYSTEM: Final = System(
     clients=Clients(endpoints=lambda _: (), histories=_list_history_writers, dashboard=get_dashboard_name),
     checks=Checks(CHECKS, part=get_event_lock),
     display=Display(
-        account=build_report_section,
+        report_section=build_report_section,
         live_views=build_holder_views,
         clash=extract_clash,
         missing_marks=infer_missing_ends,

@@ -35,5 +35,5 @@ SYSTEM: Final = _GROUP._replace(
         )
     ),
     checks=Checks(CHECKS, copies_may_lag=lambda _: True),
-    display=Display(account=build_report_section),
+    display=Display(report_section=build_report_section),
 )

@@ -72,5 +72,5 @@ _GROUP: Final = group_system(PaxosGroup, _build_plan, endpoints="proposer")
 SYSTEM: Final = _GROUP._replace(
     clients=_GROUP.clients._replace(speaks=lambda _: "paxos", shared_by_loads=lambda _: "its only decision"),
     checks=Checks(CHECKS),
-    display=Display(account=_build_report_section),
+    display=Display(report_section=_build_report_section),
 )

@@ -70,5 +70,5 @@ SYSTEM: Final = _GROUP._replace(
         load_profile=lambda _: LoadProfile(min_operations_per_fault=50, read_every_member=True),
     ),
     checks=Checks(CHECKS),
-    display=Display(account=build_report_section, drawing=DRAWING),
+    display=Display(report_section=build_report_section, drawing=DRAWING),
 )

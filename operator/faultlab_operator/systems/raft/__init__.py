@@ -34,5 +34,5 @@ SYSTEM: Final = System(
     topology=Topology(members=_get_members, checksums=True, lies={"equivocate": prove_logs_differ}),
     clients=Clients(endpoints=list_peer_addresses),
     checks=Checks((*CHECKS, *CLIENT_CHECKS)),
-    display=Display(account=lambda run: add_forged_reads(run, build_report_section(run))),
+    display=Display(report_section=lambda run: add_forged_reads(run, build_report_section(run))),
 )

@@ -93,7 +93,7 @@ SYSTEM: Final = System(
     ),
     checks=Checks(CHECKS, weak_reads=find_weak_reads_setting),
     display=Display(
-        account=build_report_section,
+        report_section=build_report_section,
         live_views=build_live_views,
         replay_view=build_replay_view,
         leader_title="directory leader",

@@ -59,5 +59,5 @@ SYSTEM: Final = _GROUP._replace(
         ),
     ),
     checks=Checks(CHECKS),
-    display=Display(account=build_report_section, glossary=GLOSSARY, drawing=DRAWING),
+    display=Display(report_section=build_report_section, glossary=GLOSSARY, drawing=DRAWING),
 )

@@ -127,9 +127,9 @@ def test_the_report_section_follows_the_shard_that_the_fault_hit() -> None:
         for kind in ("invoke", "ok")
     ]
     run = SystemRun({}, (), (), [(5 * S, 10 * S)], events, pair_events(history), [{"a"}])
-    section = SYSTEM.display.account(run)
+    section = SYSTEM.display.report_section(run)
     assert section.headline == (Mentioning("c took over from a", "shard-0", "2.0 s"),)
     assert section.failover == (3000, Mentioning("new primary", "shard-0"))
     assert [election.subject for election in section.elections or ()] == ["a", "c"]
-    stuck = SYSTEM.display.account(run._replace(events=events[:2]))
+    stuck = SYSTEM.display.report_section(run._replace(events=events[:2]))
     assert stuck.failover == (None, Mentioning("nobody", "from a", "shard-0"))

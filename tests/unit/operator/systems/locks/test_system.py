@@ -222,7 +222,7 @@ def test_a_crowd_that_grows_is_reported_step_by_step() -> None:
     operations += [asked(turn % 11, f"{turn}", 3000 + turn * 10, 11) for turn in range(90)]
     operations.append(asked(10, "long after", 3900, 11, waits_ms=5000))
     run = SystemRun({"steps": steps}, ("redis", "raft"), (), (), (), operations)
-    (table,) = SYSTEM.display.account(run).tables
+    (table,) = SYSTEM.display.report_section(run).tables
     assert table.rows == (
         ("redis", "1", "not seen", "", "", "", ""),
         ("redis", "11", "not seen", "", "", "", ""),
@@ -247,7 +247,7 @@ def test_a_step_in_which_nobody_got_the_lock_is_described_in_a_sentence() -> Non
             asked("redis", turn, "ok", 0),
         ]
     settings = {"steps": {"clients": [1, 2], "every": "1s"}}
-    section = SYSTEM.display.account(
+    section = SYSTEM.display.report_section(
         SystemRun(settings, ("redis", "redlock", "raft"), (), (), (), operations)
     )
     assert section.headline == (

@@ -122,4 +122,6 @@ def test_two_values_are_proof_whoever_has_learned_them() -> None:
 )
 def test_a_run_reports_what_was_chosen(values: tuple[str, ...], expected: Mentioning) -> None:
     events = [learned(f"m{number}", value) for number, value in enumerate(values)]
-    assert SYSTEMS["PaxosGroup"].display.account(SystemRun({}, (), (), (), events, ())).story == (expected,)
+    assert SYSTEMS["PaxosGroup"].display.report_section(SystemRun({}, (), (), (), events, ())).story == (
+        expected,
+    )

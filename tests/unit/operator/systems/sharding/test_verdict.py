@@ -207,7 +207,7 @@ def test_moves_after_the_load_are_not_counted():
         run.events.append(
             RunEvent(100 + index, "", "member", "MoveDone", "", at_s * S, "demo-0", index=index)
         )
-    figures = {figure.name: figure.value for figure in SYSTEM.display.account(run).figures}
+    figures = {figure.name: figure.value for figure in SYSTEM.display.report_section(run).figures}
     assert figures["shardMoves"] == 1
 
 
@@ -220,7 +220,7 @@ def test_balance_is_that_of_the_loads_last_seconds() -> None:
 
 def test_the_final_read_makes_no_hot_spots() -> None:
     found = (23.0, "HotSpotFound", "finds a hot range, shard 1: the busiest node has 4.0 times the mean")
-    section = SYSTEM.display.account(loaded(COOL + COOL + LAST, found))
+    section = SYSTEM.display.report_section(loaded(COOL + COOL + LAST, found))
     assert section.timed == ()
     assert max(value or 0 for row in section.heat_maps[0].rows for value in row.values) == 330
     assert section.heat_maps[0].marks == ()
@@ -264,7 +264,7 @@ def test_a_run_reports_how_the_load_lay_before_and_after_and_what_was_done() -> 
         "CureApplied",
         "decides: shard 1 is split, as one half of its keys takes as much as the other",
     )
-    section = SYSTEM.display.account(
+    section = SYSTEM.display.report_section(
         loaded(
             HOT + COOL,
             (8.0, "HotSpotFound", "finds a hot node, demo-2: the busiest has 3.0 times the mean load."),
@@ -285,7 +285,7 @@ def test_a_run_reports_how_the_load_lay_before_and_after_and_what_was_done() -> 
         "imbalanceAfter": 1.1,
         "shardMoves": 0,
     }
-    idle = SYSTEM.display.account(loaded([]))
+    idle = SYSTEM.display.report_section(loaded([]))
     assert idle.parts == idle.heat_maps == idle.tables == idle.timed == idle.headline == ()
     assert idle.story == (Mentioning("own leader", "directory"),)
 

@@ -98,7 +98,9 @@ class Group:
         return finding and finding[0]
 
     def story(self) -> str:
-        return " ".join(SYSTEM.display.account(SystemRun(self.spec, (), (), (), self.events, ())).story)
+        return " ".join(
+            SYSTEM.display.report_section(SystemRun(self.spec, (), (), (), self.events, ())).story
+        )
 
 
 @pytest.mark.parametrize("size", range(4, 11))
