@@ -18,7 +18,7 @@ MAX_LOG_LINES: Final = 500
 TAIL_LINES: Final = 50
 """The lines at the end of a log that an error quotes. A stack or two may follow the line that matters."""
 SHORT_TAIL_LINES: Final = 10
-"""Those that a message quotes after which the command goes on."""
+"""The lines that a warning quotes."""
 MAX_LINE_LENGTH: Final = 2000
 MAX_OUTPUT_BYTES: Final = 2**16
 """The number of bytes that are kept from the end of a command's output."""

@@ -5,13 +5,15 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from faultlab.contract.locustfile.left_behind import Miss, Reason
+from faultlab.contract.own_client import MISS
 from faultlab.load.own_client import process, worker
 from faultlab.masking.load import SECRETS
 
 from tests.e2e.recount.audits import without_quotations
 from tests.e2e.recount.files import Run
 from tests.support.sentences import assert_mentions
-from tests.unit.workloads.load.own_client.runs import check, run
+from tests.unit.workloads.load.own_client.runs import check, judged, run
 
 pytestmark = pytest.mark.slow
 
@@ -35,6 +37,16 @@ def test_a_failed_assertion_fails_the_run_with_its_message(tmp_path: Path) -> No
     assert record.name == "assert at client.py, line 5"
     assert_mentions(record.message, MESSAGE, "2 times", "add")
     assert [operation["outcome"] for operation in record.evidence["operations"]] == ["info", "info"]
+
+
+def test_an_assertion_of_a_client_that_lacked_a_file_is_undecided(tmp_path: Path) -> None:
+    run(tmp_path, "set", "def add(self, value): assert nth_write() != 20; super().add(value)")
+    history = (tmp_path / "history.ndjson").read_bytes()
+    miss = Miss("glob", "in/*.csv", "client.py", 3, "in/a.csv", Reason.IGNORED, 9, ("in/*.csv",))
+    end_ns = msgspec.json.decode(history.splitlines()[-1])["time"]
+    event = {"process": "nemesis", "type": "info", "f": MISS, "value": miss, "time": end_ns}
+    verdict = judged(tmp_path, history + msgspec.json.encode(event) + b"\n", "set")
+    assert (verdict.verdict, check(verdict, "audit").result) == ("Inconclusive", "unknown")
 
 
 def test_an_assertion_that_fails_every_final_read_is_not_blamed_on_time(
