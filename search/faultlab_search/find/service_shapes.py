@@ -372,7 +372,7 @@ SERVICE_SHAPES: Final = (
             "The other replicas must take over when one pod dies.",
             "Add a readiness probe, and keep no state that only one pod has.",
         ),
-        proposal=Proposal("kill", "Other replicas must take over, and clients must reconnect.", limit=6),
+        proposal=Proposal("kill", "Another pod must take over, and clients must reconnect.", limit=6),
     ),
     # A worker that keeps up is often idle, so a plain kill would meet a job only by chance.
     ServiceShape(

@@ -247,8 +247,18 @@ def check_workload_names(
     *,
     is_service: bool,
 ) -> None:
-    """Raises CliError unless each option names members, and `--optional` only dependencies of the `front`."""
-    names = [member.name for member in members]
+    """Raises CliError unless each option names members, and `--optional` only dependencies of the `front`.
+
+    Permissions and measured links go by name, so it also refuses two members with one name.
+    """
+    names: dict[str, Workload] = {}
+    for member in members:
+        other = names.setdefault(member.name, member)
+        if other.kind != member.kind:
+            raise CliError(
+                f"{other.title} and {member.title} have one name, so a fault or a permission could go to "
+                "the wrong workload: rename one, or name only the other's pods in a Scenario"
+            )
     for option, chosen in options.items():
         for name in chosen:
             if name not in names:

@@ -70,6 +70,15 @@ def test_a_liveness_probe_needs_the_same_permission_and_a_plan_without_scenarios
         build_plan(inventory(documents))
 
 
+def test_one_permission_cannot_go_to_two_workloads_of_one_name() -> None:
+    documents, _ = changed("cache")
+    (cache,) = (doc for doc in documents if (doc["kind"], doc["metadata"]["name"]) == ("Deployment", "cache"))
+    cache["kind"] = "StatefulSet"
+    cache["metadata"]["name"] = "web"
+    with pytest.raises(CliError, match=r"(?=.*Deployment web)(?=.*StatefulSet web).*have one name"):
+        build_plan(inventory(documents), disposable=["web"])
+
+
 def test_requests_may_need_a_redis_of_any_name_unless_it_is_optional() -> None:
     needed = validated(build_plan(inventory(SHOP)))["cut-cache"]["expect"]
     assert "errorRate" not in [bound["check"] for bound in needed]

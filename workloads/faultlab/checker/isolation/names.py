@@ -4,6 +4,7 @@ Elle's names are those of its `consistency_model.clj`. Such a name is accepted o
 same, and if it cannot be mistaken for another model's name.
 """
 
+import re
 from difflib import get_close_matches
 from typing import Final
 
@@ -41,7 +42,7 @@ def validate_consistency_name(name: str) -> str:
     name = name.removeprefix(":")
     if name in ACCEPTED:
         return name
-    if name == _AMBIGUOUS:
+    if "-".join(re.findall("read|[a-z]+", name.lower())) == _AMBIGUOUS:
         raise UnknownModelError(
             f"{name} is ambiguous: write adyaReadCommitted for Elle's level (PL-2), or readCommitted, which "
             "also forbids going back within a transaction, and includes session order"

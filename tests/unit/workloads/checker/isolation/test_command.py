@@ -87,7 +87,7 @@ def judged(folder: Path, text: str, model: str | None = None, level: str | None 
     return json.loads(out.getvalue())
 
 
-@pytest.mark.parametrize("name", ["read-committed", ":read-committed"])
+@pytest.mark.parametrize("name", ["read-committed", ":read-committed", "READ COMMITTED", "ReadCommitted"])
 def test_elles_read_committed_is_refused_with_both_names_that_it_may_mean(tmp_path: Path, name: str) -> None:
     error = judged(tmp_path, edn("[[:w :x 1]]"), level=name)["error"]
     assert_mentions(error, "ambiguous", "adyaReadCommitted", "or readCommitted")
