@@ -26,7 +26,7 @@ import yaml
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.world import lab
-from faultlab_operator.runs.decoding import read_verdict
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.runs.record import HISTORY_FILE
 
 from common.arguments import file_argument

@@ -37,8 +37,8 @@ from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.world.contexts import connect_existing
 from faultlab_operator.judge.check_registry import find_check_for_anomaly
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.runs.decoding import read_verdict
 from faultlab_operator.scenario.raw.manifests import describe_pending_rollout
 from faultlab_search.find.results import RESULTS_FILE, Finding, Results
 

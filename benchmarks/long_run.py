@@ -29,7 +29,8 @@ from msgspec.structs import replace
 from faultlab.history import Event, read_events, write_events
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_operator.common.times import format_wall_ns, parse_wall_ns
-from faultlab_operator.runs.record import HISTORY_FILE, read_record, write_record
+from faultlab_operator.runs.reading import read_record
+from faultlab_operator.runs.record import HISTORY_FILE, write_record
 
 from common.arguments import file_argument
 

@@ -30,7 +30,7 @@ from faultlab.history.events import Event, write_events
 from faultlab.intervals import Intervals
 from faultlab.load.own_client.workloads import derive_first_value
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_operator.runs.decoding import read_verdict
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, write_record
 
 from common.arguments import file_argument

@@ -18,9 +18,9 @@ from faultlab.contract.run import VerdictDocument
 from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_course.lesson import Live
 from faultlab_course.real_runs.scenarios import build_lesson_manifest, is_run_of
-from faultlab_operator.runs.decoding import read_verdict
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "systems" / "isolation.md"
 RESULTS: Final = Path(__file__).with_suffix(".json")

@@ -21,7 +21,7 @@ from faultlab_course.real_runs.scenarios import adapt_to_lesson, build_lesson_ma
 from faultlab_course.real_runs.stored import read_lesson_run
 from faultlab_course.run import Run, Value
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 
 
 def lessons(names: Sequence[str]) -> Iterator[Lesson]:

@@ -6,7 +6,7 @@ from typing import Any
 
 from faultlab.history.operations import pair_events
 from faultlab.history.reading import read_events
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 
 from tests.e2e.lab import Lab
 from tests.e2e.recount import discrepancies

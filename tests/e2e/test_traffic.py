@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 
 from tests.e2e.lab import NEEDS_A_CORE, Lab
 from tests.e2e.weaknesses.manifests import FOLDER, PYTHON, Document, container, fault, of_service, workload

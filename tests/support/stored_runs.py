@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.runs.upgrade.verdict import upgrade_verdict
+from faultlab_operator.judge.verdict_upgrade import upgrade_verdict
 
 RELEASED_HOMES = Path(
     os.environ.get("FAULTLAB_RELEASED_HOMES") or Path(__file__).parents[3] / "shared/compat"

@@ -23,20 +23,14 @@ from tests.support import ROOT
 
 OPERATOR = ROOT / "operator" / "faultlab_operator"
 CHAOS = ROOT / "chaos" / "faultlab_chaos"
-KNOW_A_SYSTEM = {
-    "api/__init__.py": "goes on resolving the names that it has always exported",
-}
-"""Modules outside of `systems/` that name a system, and why they still do. Take away, do not add."""
-
 KNOW_A_FAULT = {
-    "api/__init__.py": "goes on resolving the names that it has always exported",
     "faults/__init__.py": "the table",
     "faults/shapes.py": "the catalogue of shapes, which combine several kinds",
 }
-"""The same of faults and `faults/`."""
+"""Modules outside of a fault's folder that name its kind. Take away, do not add."""
 KNOW_HTTP_FAULTS_PARTS = {
     "faults/__init__.py": "the table",
-    "faults/shapes.py": "the catalogue of shapes names the kind, and none of its parts",
+    "handlers.py": "has a line for each kind's events",
     "faults/contract.py": "the released `FaultKind.relays`",
     "faults/resource.py": "the property from which `FaultRecord.http` is filled",
     "scenario/observation.py": "copies that property",
@@ -100,7 +94,7 @@ def test_shared_operator_code_names_no_system() -> None:
     named = re.compile(f"(?!{general})(?:{'|'.join([*words, *imports])})")
     modules = [path for path in OPERATOR.rglob("*.py") if systems not in path.parents]
     found = {str(path.relative_to(OPERATOR)) for path in modules if _code_matches(path, named)}
-    assert found == KNOW_A_SYSTEM.keys()
+    assert not found
 
 
 def test_a_system_has_one_name_everywhere() -> None:
@@ -228,7 +222,7 @@ def test_shared_code_names_no_systems_types_of_event() -> None:
     emitted = re.compile(r'(?:\b_?tell|\.emit|\.report)\(\s*"([A-Z]\w+)"')
     own = {name for path in workloads.rglob("*.py") for name in emitted.findall(path.read_text())}
     modules = {path.stem for path in (workloads / "contract" / "facts").glob("*.py")}
-    modules -= {"__init__", "common", "earlier"}
+    modules -= {"__init__", "common"}
     for name in modules:
         declared = vars(importlib.import_module(f"faultlab.contract.facts.{name}")).values()
         own |= {event for each in declared for event in getattr(each, "EVENTS", ())}
@@ -244,7 +238,7 @@ def test_shared_code_names_no_systems_types_of_event() -> None:
         path
         for top in ("operator", "cli", "search")
         for path in (ROOT / top).rglob("*.py")
-        if OPERATOR / "systems" not in path.parents
+        if not {OPERATOR / "systems", OPERATOR / "runs" / "upgrade"} & {*path.parents}
     ]
     found = {str(path.relative_to(ROOT)): named.findall(path.read_text()) for path in shared}
     assert {path: words for path, words in found.items() if words} == {}

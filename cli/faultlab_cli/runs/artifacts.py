@@ -39,9 +39,9 @@ def read_verdict(folder: Path) -> VerdictDocument | None:
 
     Returns None if there is none; raises CliError if it is damaged or from a later release.
     """
-    from faultlab_operator.runs import decoding  # Imported late to keep start-up fast.
+    from faultlab_operator.judge import verdict_file  # Imported late to keep start-up fast.
 
     try:
-        return decoding.read_verdict(folder)
+        return verdict_file.read_verdict(folder)
     except RecordError as error:
         raise CliError(str(error)) from error

@@ -36,7 +36,7 @@ from faultlab_operator.http.artifacts import is_name
 from faultlab_operator.http.web_ui.actions import Actions
 from faultlab_operator.http.web_ui.child import TIMEOUT_S, ChildFailed, run_module
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 from faultlab_operator.runs.store import RunStore, StoredRun
 from faultlab_operator.services import Services
 

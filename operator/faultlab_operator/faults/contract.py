@@ -321,6 +321,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """Returns a more exact verb for one fault, if the kind has several actions."""
     kills: Callable[[FaultT], frozenset[str]] = lambda _: frozenset()
     """Returns the ids of the containers that the fault ends on purpose, whose restarts are not reported."""
+    moves_clocks: bool = False
     aftermath_s: float = 0.0
     """A container restart up to this long after the heal is still attributed to the fault."""
     measure: Callable[["Agents", FaultT, Scope], Awaitable[None]] | None = None

@@ -7,7 +7,8 @@ from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import CutEdge, LiveView, MemberView, PhaseRecord, RunEvent
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults.state import is_wanted, parse_fault
-from faultlab_operator.runs.record import EVENTS_FILE, decode_event
+from faultlab_operator.runs.reading import decode_event
+from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.collection.external_histories import get_writer_statuses
 from faultlab_operator.scenario.collection.history_merge import merge_statuses

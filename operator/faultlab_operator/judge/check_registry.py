@@ -4,6 +4,7 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from faultlab.contract.run import CheckRecord
+from faultlab_operator.faults import FAULTS
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.invariants import INVARIANTS, collect_system_checks
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -43,10 +44,11 @@ def get_check_name(entry: ExpectEntry) -> str:
 
 def list_default_checks(fault_kinds: Collection[str]) -> list[str]:
     """Returns the names of the checks that a search expects of any service under these kinds of fault."""
+    moves_clocks = any(FAULTS[kind].moves_clocks for kind in fault_kinds)
     return [
         check.name
         for check in CHECKS.values()
-        if check.is_default and not any(kind in fault_kinds for kind in check.spared_by)
+        if check.is_default and not (check.needs_true_clocks and moves_clocks)
     ]
 
 

@@ -35,6 +35,7 @@ from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.diagnostics import ContainerLog, WithheldLogs, read_containers, read_logs
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import is_long
+from faultlab_operator.runs.reading import read_record, read_run_events
 from faultlab_operator.runs.record import (
     EVENTS_FILE,
     HISTORY_FILE,
@@ -42,8 +43,6 @@ from faultlab_operator.runs.record import (
     drop_teardown_events,
     get_history_bytes,
     mask_secrets,
-    read_record,
-    read_run_events,
 )
 from faultlab_operator.runs.resource_usage import UsageRecord, read_usage_record
 

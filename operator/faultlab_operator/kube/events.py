@@ -12,13 +12,10 @@ from collections import OrderedDict
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final, Protocol
 
 from faultlab.masking.masker import mask_text
 from faultlab_operator.errors import KubeError, LeadershipLost
-
-if TYPE_CHECKING:
-    from faultlab_operator.kube.client import KubeClient
 
 log = logging.getLogger(__name__)
 
@@ -45,10 +42,20 @@ class _TokenBucket:
     at: float
 
 
+class ObjectWriter(Protocol):
+    """The methods of the API client that the recorder needs."""
+
+    async def create(self, obj: Mapping[str, Any]) -> object:
+        """Creates the object at the API server."""
+
+    async def patch(self, kind: str, namespace: str, name: str, patch: Mapping[str, Any]) -> object:
+        """Applies a patch to the named object at the API server."""
+
+
 class EventRecorder:
     """Posts Kubernetes Events, merging repeated ones and limiting their rate for each object."""
 
-    def __init__(self, kube: "KubeClient") -> None:
+    def __init__(self, kube: ObjectWriter) -> None:
         self._kube = kube
         self._posted: OrderedDict[tuple[str, str, str], _PostedEvent] = OrderedDict()
         self._budgets: OrderedDict[str, _TokenBucket] = OrderedDict()

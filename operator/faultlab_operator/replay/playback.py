@@ -30,6 +30,7 @@ from faultlab_operator.common.formatting import describe_failpoint
 from faultlab_operator.core import Key
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.judge.steady.requests import RequestClassifier
+from faultlab_operator.judge.verdict_file import find_verdict
 from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.replay.operations import TickBuilder, load_ticks, read_events_and_cache_ticks
@@ -48,16 +49,9 @@ from faultlab_operator.replay.view_model import (
     parse_fault,
     parse_unix_ms,
 )
-from faultlab_operator.runs.decoding import find_verdict
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import (
-    ARTIFACTS,
-    HISTORY_FILE,
-    RunRecord,
-    drop_teardown_events,
-    read_record,
-    read_run_events,
-)
+from faultlab_operator.runs.reading import read_record, read_run_events
+from faultlab_operator.runs.record import ARTIFACTS, HISTORY_FILE, RunRecord, drop_teardown_events
 from faultlab_operator.scenario.collection.run_events import POD_EVENTS
 from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.systems import SYSTEMS

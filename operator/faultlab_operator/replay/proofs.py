@@ -20,10 +20,10 @@ from faultlab_operator.common.formatting import format_duration
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.linearizability import MODEL, STALE_MODEL
 from faultlab_operator.judge.steady.evidence import describe_request_failure
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.replay.values import format_value
 from faultlab_operator.replay.view_model import parse_unix_ms
-from faultlab_operator.runs.decoding import read_verdict
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 from faultlab_operator.systems import SYSTEMS
 
 MAX_DRAWN: Final = 40

@@ -1,18 +1,15 @@
-"""Decodes the JSON files of a run, which may be damaged, or come from somebody else or another release.
-
-The verdict is read here and not in `record`, so that its readers need not load the systems.
-"""
+"""Decodes the JSON files of a run, which may be damaged, or come from somebody else or another release."""
 
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Final, TypeVar
 
 import msgspec
 
-from faultlab.contract.run import RUN_FORMAT, VerdictDocument
+from faultlab.contract.run import RUN_FORMAT
 from faultlab.contract.run_files import RUN_FILE, VERDICT_FILE
 from faultlab.history.limits import is_too_deep
-from faultlab_operator.runs.errors import LaterFormatError, RecordError
+from faultlab_operator.runs.errors import LaterFormatError
 
 MAX_DEPTH: Final = 128
 """The nesting limit.
@@ -59,31 +56,3 @@ def refuse_later_format(directory: Path) -> None:
     for name in (RUN_FILE, VERDICT_FILE):
         with suppress(OSError, msgspec.DecodeError):
             read_numbered(directory / name)
-
-
-def read_verdict(directory: Path) -> VerdictDocument | None:
-    """Reads `verdict.json` in today's form, or returns None if there is none.
-
-    Raises RecordError if it is damaged or from a later release.
-    """
-    path = directory / VERDICT_FILE
-    try:
-        content, number = read_numbered(path)
-        if number == RUN_FORMAT:
-            return decode_stored(content, VerdictDocument)
-        # Imported late, because it loads the declarations of all checks.
-        from faultlab_operator.runs.upgrade.verdict import upgrade_verdict
-
-        return upgrade_verdict(decode_stored(content, dict[str, Any]))
-    except (FileNotFoundError, NotADirectoryError):
-        return None
-    except (OSError, msgspec.DecodeError) as error:
-        raise RecordError(f"{path} is not a verdict that Faultlab can read: {error}") from error
-
-
-def find_verdict(directory: Path) -> VerdictDocument | None:
-    """Returns the run's verdict, or None if it has none that can be read."""
-    try:
-        return read_verdict(directory)
-    except RecordError:
-        return None

@@ -18,7 +18,8 @@ from faultlab.contract.run import RunEvent
 from faultlab.masking.masker import Masker
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.errors import StorageError
-from faultlab_operator.runs.record import EVENTS_FILE, read_run_events, replace_file
+from faultlab_operator.runs.reading import read_run_events
+from faultlab_operator.runs.record import EVENTS_FILE, replace_file
 
 log = logging.getLogger(__name__)
 

@@ -16,7 +16,7 @@ from faultlab_operator.errors import KubeError, StorageError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
 from faultlab_operator.judge.unrecovered import describe_members
-from faultlab_operator.runs.decoding import read_verdict
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.runs.limits import BYTES_PER_OPERATION, transfer_timeout_s
 from faultlab_operator.runs.record import HISTORY_FILE
 from faultlab_operator.runs.store import RunStore

@@ -20,8 +20,8 @@ from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, OperatorError, StorageError
 from faultlab_operator.faults.agents import Agents
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.runs.decoding import read_verdict
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.cleanup import clean_up
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings

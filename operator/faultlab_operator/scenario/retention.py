@@ -21,7 +21,7 @@ from faultlab.masking.masker import Masker
 from faultlab_kube.objects import get_phase, get_status
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key, Settings
-from faultlab_operator.runs.decoding import find_verdict
+from faultlab_operator.judge.verdict_file import find_verdict
 from faultlab_operator.runs.store import RunStore, StoredRun, start_order_key
 from faultlab_operator.scenario.phases import estimate_duration_ms
 from faultlab_operator.scenario.resource import Scenario

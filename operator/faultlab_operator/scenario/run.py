@@ -42,12 +42,12 @@ from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import check_timeout_s
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
+from faultlab_operator.runs.reading import read_record
 from faultlab_operator.runs.record import (
     HISTORY_FILE,
     MachineCpu,
     get_history_bytes,
     mask_secrets,
-    read_record,
     write_record,
 )
 from faultlab_operator.runs.recorder import Recorder

@@ -154,8 +154,8 @@ class Check(Generic[ByT]):
     """Orders a run's violations in a finding, the highest first. Safety violations come before all."""
     is_default: bool = False
     """Whether `faultlab find` expects the check, without further fields, in each experiment on a service."""
-    spared_by: tuple[str, ...] = ()
-    """The kinds of fault, such as `ClockFault`, under which the check is no default."""
+    needs_true_clocks: bool = False
+    """Whether the check is no default under a fault that moves clocks."""
     needs_faults: bool = False
     """Whether a run without faults cannot decide the check, so that a search's control run leaves it out."""
     suits_any_fault: bool = True

@@ -94,7 +94,7 @@ async def test_a_page_has_its_diagram_and_its_place_in_the_navigation(client: Cl
 
 
 async def test_a_source_file_is_shown_and_not_interpreted(client: Client) -> None:
-    assert "-&gt; None" in await read(client, f"{PREFIX}/repository/workloads/faultlab/linux_calls.py.html")
+    assert "-&gt; Any" in await read(client, f"{PREFIX}/repository/workloads/faultlab/add_ons.py.html")
 
 
 async def test_nothing_but_the_manual_and_the_source_is_served(client: Client) -> None:

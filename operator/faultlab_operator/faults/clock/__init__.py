@@ -21,6 +21,7 @@ FAULT: Final = FaultKind(
     prove=prove,
     measure=recheck_serving,
     obstacles=OBSTACLES,
+    moves_clocks=True,
     makes=lambda _: "clock shifted",
     gestures=(
         UiAction(

@@ -12,8 +12,8 @@ from faultlab.contract.web_ui import Difference, Differences
 from faultlab_operator.http.artifacts import is_name
 from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.http.web_ui.child import TIMEOUT_S, ChildFailed, run_module
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.replay.proofs import read_proofs
-from faultlab_operator.runs.decoding import read_verdict
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.store import RunStore, StoredRun
 

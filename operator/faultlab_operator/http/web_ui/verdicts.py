@@ -5,8 +5,8 @@ from collections.abc import Callable, Collection
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.contract.web_ui import Run
+from faultlab_operator.judge.verdict_file import find_verdict
 from faultlab_operator.replay.view_model import add_verdict
-from faultlab_operator.runs.decoding import find_verdict
 from faultlab_operator.runs.store import RunStore
 
 

@@ -130,6 +130,6 @@ NO_FALSE_REJECTIONS: Final = Check(
     remedy="Answer with 503 if a credential or an object cannot be looked up.",
     severity=30,
     is_default=True,
-    spared_by=("ClockFault",),  # A token rightly expires when a clock jumps.
+    needs_true_clocks=True,  # A token rightly expires when a clock jumps.
     by=ExpectationRule(_check_rejections),
 )

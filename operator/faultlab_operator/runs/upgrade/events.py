@@ -6,7 +6,7 @@ An event is recognized by what it lacks, because `events.ndjson` has no header a
 
 import re
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -15,9 +15,7 @@ from faultlab.contract.facts import Facts, byzantine, common, locks, sharding, s
 from faultlab.contract.member import Weight
 from faultlab.contract.run import RunEvent
 from faultlab_operator.runs.errors import RecordError
-
-if TYPE_CHECKING:
-    from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.record import RunRecord
 
 _WEIGHTS: Final[dict[str, Weight]] = {
     "Applied": "checkpoint",
@@ -58,7 +56,7 @@ def add_facts(event: RunEvent) -> RunEvent:
         return event
 
 
-def add_capacities(events: list[RunEvent], read_record: Callable[[], "RunRecord"]) -> list[RunEvent]:
+def add_capacities(events: list[RunEvent], read_record: Callable[[], RunRecord]) -> list[RunEvent]:
     """Fills in, from the store's spec, the capacities in load samples from before they had any.
 
     Such a sample also lacks the mitigator's mode. `read_record` is called only if there is one.

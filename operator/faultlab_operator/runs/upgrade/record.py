@@ -3,18 +3,16 @@
 import re
 from collections.abc import Mapping
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from msgspec.structs import replace
 
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.runs.early_end import EarlyEnd
-
-if TYPE_CHECKING:
-    from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.record import RunRecord
 
 
-def upgrade_record(record: "RunRecord") -> "RunRecord":
+def upgrade_record(record: RunRecord) -> RunRecord:
     """Returns the record with the fields that its release did not write, derived from the others."""
     _add_cache_mode(record.spec)
     kinds = {
@@ -48,7 +46,7 @@ def _add_cache_mode(spec: Mapping[str, Any]) -> None:
             mitigator["cacheMode"] = "ttl"
 
 
-def _add_pods(fault: FaultRecord, record: "RunRecord") -> FaultRecord:
+def _add_pods(fault: FaultRecord, record: RunRecord) -> FaultRecord:
     """Returns the fault with its pods, which 0.1.0 named only in the sentence `does`."""
     if fault.pods is not None:
         return fault
@@ -57,7 +55,7 @@ def _add_pods(fault: FaultRecord, record: "RunRecord") -> FaultRecord:
     return replace(fault, pods=tuple(sorted(set(members).intersection(words))))
 
 
-def _parse_early_end(record: "RunRecord") -> EarlyEnd | None:
+def _parse_early_end(record: RunRecord) -> EarlyEnd | None:
     """Returns the early end of a run from before 0.4.0, which has it only among its reasons."""
     for reason in record.reasons:
         if reason.startswith("the run was aborted"):

@@ -12,7 +12,7 @@ from faultlab.contract.facts.common import LoadAdjustment
 from faultlab.contract.member import Weight
 from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
 from faultlab_cli.runs.event_log import REORDER_DELAY_S, EventLog
-from faultlab_operator.runs.record import read_run_events
+from faultlab_operator.runs.reading import read_run_events
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_fault
 from faultlab_operator.scenario.environment import ObservedFault

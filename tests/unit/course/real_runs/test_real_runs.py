@@ -23,7 +23,8 @@ from faultlab_course.errors import CourseError
 from faultlab_course.real_runs.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
 from faultlab_course.real_runs.stored import read_lesson_run
 from faultlab_course.run import Message, Run, Step
-from faultlab_operator.runs.record import EVENTS_FILE, read_record, write_record
+from faultlab_operator.runs.reading import read_record
+from faultlab_operator.runs.record import EVENTS_FILE, write_record
 
 from tests.support import ROOT
 from tests.support.platforms import needs_linux

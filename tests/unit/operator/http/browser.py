@@ -62,7 +62,15 @@ class Browser:
         return answer["result"].get("value")
 
     async def until(self, script: str, within_s: float = 20.0) -> Any:
-        return await until(lambda: self.run(script), script, within_s)
+        async def poll() -> Any:
+            try:
+                return await self.run(script)
+            except RuntimeError as error:
+                if "target navigated" not in str(error):  # After a click on a link, ask the next page.
+                    raise
+                return None
+
+        return await until(poll, script, within_s)
 
     async def close(self) -> None:
         self._task.cancel()

@@ -57,9 +57,9 @@ def test_the_reference_groups_a_check_by_its_subject(declare, subject, group):
 def test_a_search_expects_a_default_check_unless_a_fault_spares_it(declare):
     declare()
     assert "noTeapots" not in list_default_checks({"PodFault"})
-    declare(is_default=True, spared_by=("HttpFault",))
+    declare(is_default=True, needs_true_clocks=True)
     assert "noTeapots" in list_default_checks({"PodFault"})
-    assert "noTeapots" not in list_default_checks({"PodFault", "HttpFault"})
+    assert "noTeapots" not in list_default_checks({"PodFault", "ClockFault"})
 
 
 def test_a_rule_without_a_remedy_is_refused():

@@ -21,7 +21,8 @@ from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
-from faultlab_operator.runs.record import EVENTS_FILE, read_run_events
+from faultlab_operator.runs.reading import read_run_events
+from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.systems import SYSTEMS
 
 RUNS = Path(__file__).parent / "runs"

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from faultlab_operator.runs.decoding import find_verdict, read_verdict
+from faultlab_operator.judge.verdict_file import find_verdict, read_verdict
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import read_record, read_run_events
+from faultlab_operator.runs.reading import read_record, read_run_events
 
 
 @pytest.mark.parametrize("depth", [500, 100_000])

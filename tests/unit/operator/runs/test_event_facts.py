@@ -11,7 +11,8 @@ from faultlab.contract.run import RunEvent
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.hosted.event_recorder import EventRecorder
 from faultlab.runtime.hosted.protocol import Event
-from faultlab_operator.runs.record import EVENTS_FILE, RunRecord, read_run_events, write_record
+from faultlab_operator.runs.reading import read_run_events
+from faultlab_operator.runs.record import EVENTS_FILE, RunRecord, write_record
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.runs.upgrade.events import add_facts
 

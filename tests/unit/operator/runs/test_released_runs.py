@@ -20,11 +20,11 @@ from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.judge.doubts import INTERRUPTED
+from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
-from faultlab_operator.runs.decoding import read_verdict
 from faultlab_operator.runs.errors import LaterFormatError
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 
 from tests.support.stored_runs import RELEASED_HOMES, read_without_summary
 from tests.unit.operator.judge.service_run import OK, service_run

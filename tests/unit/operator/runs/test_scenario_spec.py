@@ -7,7 +7,8 @@ import pytest
 
 from faultlab.contract.run_files import RUN_FILE
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import RunRecord, read_record
+from faultlab_operator.runs.reading import read_record
+from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry, RecordedSpec, read_spec
 from faultlab_operator.scenario.expectation import Expectation
 

@@ -10,7 +10,7 @@ import pytest
 
 from faultlab_operator.common.times import format_time
 from faultlab_operator.faults.state import parse_fault
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 from faultlab_operator.scenario.dry_run import find_hit_by_errors
 from faultlab_operator.scenario.environment import CreateFault
 from faultlab_operator.scenario.hit_by import replace_references

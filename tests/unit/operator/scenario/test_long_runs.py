@@ -20,7 +20,8 @@ from faultlab_operator.core import Settings
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.runs import limits, recorder
-from faultlab_operator.runs.record import HISTORY_FILE, read_record, read_run_events
+from faultlab_operator.runs.reading import read_record, read_run_events
+from faultlab_operator.runs.record import HISTORY_FILE
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario import judge_process, kubernetes, phases
 from faultlab_operator.scenario.collection import transfer

@@ -10,7 +10,7 @@ import pytest
 from faultlab_operator.core import Key
 from faultlab_operator.faults.partition.resource import NetworkPartition
 from faultlab_operator.faults.scope import find_scope
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 from faultlab_operator.scenario.manifests import build_fault_manifest, build_load_manifest
 from faultlab_operator.scenario.observation import observe_load
 from faultlab_operator.scenario.other_loads import describe_interference

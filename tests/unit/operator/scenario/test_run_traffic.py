@@ -12,7 +12,8 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults import traffic_sampler
 from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.traces import NODE
-from faultlab_operator.runs.record import RunRecord, read_record, write_record
+from faultlab_operator.runs.reading import read_record
+from faultlab_operator.runs.record import RunRecord, write_record
 from faultlab_operator.scenario.collection.run_traffic import HEAD_START_S, MAX_WAIT_S, RunTraffic
 from faultlab_operator.scenario.environment import ApplyLoad
 from faultlab_operator.scenario.resource import Scenario, WarmUp

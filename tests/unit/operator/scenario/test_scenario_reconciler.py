@@ -15,7 +15,7 @@ from faultlab.history.reading import read_events
 from faultlab_operator.errors import Unavailable
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.loads.pod import get_load_pod_name
-from faultlab_operator.runs.record import read_record
+from faultlab_operator.runs.reading import read_record
 from faultlab_operator.scenario.collection import run_events
 from faultlab_operator.scenario.diagnostics.collector import DiagnosticsCollector
 from faultlab_operator.scenario.manifests import get_load_name

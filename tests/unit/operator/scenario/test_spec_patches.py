@@ -2,7 +2,8 @@
 
 import pytest
 
-from faultlab_operator.runs.record import RunRecord, read_record, write_record
+from faultlab_operator.runs.reading import read_record
+from faultlab_operator.runs.record import RunRecord, write_record
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.spec_patches import (
     CHANGES_ANNOTATION,

@@ -26,7 +26,8 @@ from faultlab.history.events import Event, write_events
 from faultlab_operator.replay.operations import TickBuilder, compute_ticks
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, read_record, write_record
+from faultlab_operator.runs.reading import read_record
+from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, write_record
 from faultlab_operator.systems import SYSTEMS
 
 EXAMPLES = sorted(Path(__file__).parents[1].glob("web-ui-example*.json"))

@@ -90,8 +90,8 @@ async def test_pods_of_others_are_taken_in_as_they_are_and_released(
     assert external["status"]["leader"] == "redis-0"
     assert [member["role"] for member in external["status"]["members"]] == ["master", "slave", "slave"]
     system = SYSTEMS["ExistingSystem"]
-    assert system.members(external) == ("redis-0", "redis-1", "redis-2")
-    endpoints = system.endpoints(system.resource.parse(external))
+    assert system.topology.members(external) == ("redis-0", "redis-1", "redis-2")
+    endpoints = system.clients.endpoints(system.resource.parse(external))
     assert [(endpoint.name, endpoint.host, endpoint.client_port) for endpoint in endpoints] == [
         (f"redis-{index}", address, port) for index, address in enumerate(ADDRESSES)
     ]
