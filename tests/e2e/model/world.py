@@ -21,7 +21,7 @@ from tests.e2e.model import crashing_operator
 
 UP = """
 import sys
-from faultlab_cli import lab_manifests
+from faultlab_cli.world import lab_manifests
 from faultlab_cli.main import main
 
 program = sys.argv.pop(1)

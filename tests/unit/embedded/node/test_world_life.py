@@ -78,7 +78,7 @@ except StartFailed as error:
 ON_A_FULL_DISK = """
 exec 2>&1
 mount -t tmpfs -o size=8m none "$1" && export FAULTLAB_HOME="$1/home" || exit
-"$3" -c 'from faultlab_cli import lab; lab.world.up(lab.get_home())'
+"$3" -c 'from faultlab_cli.world import lab; lab.world.up(lab.get_home())'
 "$2" get namespaces
 cat /dev/zero >"$1/filler"
 echo ===; "$2" status
