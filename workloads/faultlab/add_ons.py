@@ -3,7 +3,7 @@
 The lab imports neither package. It looks a name up here when a user asks for it.
 """
 
-import pkgutil
+from importlib import import_module
 from typing import Any, Final
 
 ADD_ONS: Final = {
@@ -25,4 +25,10 @@ ADD_ONS: Final = {
 
 def load_add_on(name: str) -> Any:
     """Imports and returns the function or class of an entry of the table."""
-    return pkgutil.resolve_name(ADD_ONS[name])
+    return import_target(ADD_ONS[name])
+
+
+def import_target(target: str) -> Any:
+    """Imports and returns `MODULE:ATTRIBUTE`. `pkgutil.resolve_name` would slow down every command."""
+    module, _, attribute = target.partition(":")
+    return getattr(import_module(module), attribute)

@@ -1,12 +1,12 @@
 """A command group that imports each command on first use, so that a start only pays for one command."""
 
 from collections.abc import Iterator, Mapping
-from pkgutil import resolve_name
 from typing import Any
 
 import typer
 from typer.core import TyperGroup, TyperOption
 
+from faultlab.add_ons import import_target
 from faultlab_cli.terminal.broken_pipe import detect_broken_pipe
 
 Sections = Mapping[str, Mapping[str, str]]
@@ -54,7 +54,7 @@ class LazyCommands(Mapping[str, Any]):
 
 def _load_command(name: str, target: str) -> Any:
     """Imports the function or Typer app at `MODULE:ATTRIBUTE`, and returns it as the named command."""
-    app = resolve_name(target)
+    app = import_target(target)
     if not isinstance(app, typer.Typer):
         wrapper = typer.Typer(**TYPER_SETTINGS)
         wrapper.command(name)(app)

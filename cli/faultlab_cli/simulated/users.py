@@ -190,7 +190,7 @@ class _PendingReply:
 
 
 class SimConnection:
-    """A simulated connection from the load to one member. Implements `faultlab.load.client.Connected`."""
+    """A simulated connection from the load to one member. Implements `MemberConnection`."""
 
     def __init__(self, users: SimulatedLoad, member: str) -> None:
         self._users = users
