@@ -134,9 +134,10 @@ async def on_resource_event(event: kopf.RawEvent, resource: kopf.Resource, memo:
 
 
 @kopf.on.event("v1", "namespaces")
+@kopf.on.event("v1", "nodes")
 @kopf.on.event("apps/v1", "statefulsets")
 async def on_built_in_event(event: kopf.RawEvent, resource: kopf.Resource, memo: kopf.Memo, **_: Any) -> None:
-    """Caches a Namespace, or a StatefulSet that concerns the lab."""
+    """Caches a Namespace, a Node, or a StatefulSet that concerns the lab."""
     update_cache(memo.operator.cache, _get_object(event, resource), deleted=event["type"] == "DELETED")
 
 

@@ -18,9 +18,10 @@ import logging
 from collections.abc import Iterable
 
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
-from faultlab_kube.objects import has_ended
+from faultlab_kube.objects import get_labels, has_ended
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import Key, get_object_key
+from faultlab_operator.core.nodes import is_not_ready
 from faultlab_operator.core.queue import WorkQueue
 from faultlab_operator.errors import NotFound, Refused
 from faultlab_operator.faults import FAULTS
@@ -61,8 +62,12 @@ def find_keys_to_wake(key: Key, obj: Object, cache: Cache) -> set[Key]:
     - the object itself, if it is one of the lab's custom resources;
     - its owners, if they are among the lab's custom resources;
     - for a built-in object, the system whose labels it carries, and the systems that select it;
-    - for a system, the LoadTests and faults that refer to it.
+    - for a system, the LoadTests and faults that refer to it;
+    - for a node, what each of its cached pods concerns.
     """
+    if key.kind == "Node":
+        pods = [pod for pod in cache.list("Pod") if (pod.get("spec") or {}).get("nodeName") == key.name]
+        return set().union(*(find_keys_to_wake(get_object_key(pod), pod, cache) for pod in pods))
     keys = {key} if key.kind in KINDS else find_selecting_systems(obj, cache)
     metadata = obj["metadata"]
     for owner in metadata.get("ownerReferences") or ():
@@ -92,6 +97,8 @@ def wake_on_changes(cache: Cache, queue: WorkQueue) -> None:
     """Makes every later change of the cache put the keys that it concerns into the queue (step 4)."""
 
     def on_change(key: Key, old: Object | None, new: Object | None) -> None:
+        if key.kind == "Node" and old and new and _summarize_node(old) == _summarize_node(new):
+            return  # Only a heartbeat.
         # After a deletion, only the old object tells which owners and systems are concerned.
         obj = new if new is not None else old
         if obj is not None:
@@ -99,6 +106,11 @@ def wake_on_changes(cache: Cache, queue: WorkQueue) -> None:
                 queue.wake(affected_key)
 
     cache.listen(on_change)
+
+
+def _summarize_node(node: Object) -> tuple[dict[str, str], bool]:
+    """Returns what reconcilers read from a node."""
+    return get_labels(node), is_not_ready(node)
 
 
 async def relist(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: str) -> None:

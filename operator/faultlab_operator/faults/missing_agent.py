@@ -6,7 +6,7 @@ The explanations name no node or pod, so that nodes with the same problem can be
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from faultlab_kube.objects import get_labels, get_phase, get_status
+from faultlab_kube.objects import get_labels, get_phase
 from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.kube.resources import AGENT_APP
 
@@ -20,12 +20,6 @@ class Explanation(NamedTuple):
 
 
 NOT_READY: Final = Explanation("the node is not ready", "`kubectl describe node NODE` says why")
-
-
-def is_not_ready(node: _Object) -> bool:
-    """Returns whether the node has a Ready condition that is not True; False without that condition."""
-    conditions = get_status(node).get("conditions") or ()
-    return any(condition["type"] == "Ready" and condition["status"] != "True" for condition in conditions)
 
 
 def explain_missing_agent(node: _Object, agents: Sequence[_Object], namespace: str) -> Explanation | None:

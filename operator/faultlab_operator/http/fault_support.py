@@ -9,11 +9,12 @@ from aiohttp import web
 from faultlab_chaos.contract.support import ClusterSupport, FaultSupport, NodeSupport, State
 from faultlab_chaos.contract.wire import Capabilities
 from faultlab_operator.core.cache import Object
+from faultlab_operator.core.nodes import is_not_ready
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.missing_agent import NOT_READY, Explanation, explain_missing_agent, is_not_ready
+from faultlab_operator.faults.missing_agent import NOT_READY, Explanation, explain_missing_agent
 from faultlab_operator.faults.target_selection import find_missing_capability
 from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.services import Services

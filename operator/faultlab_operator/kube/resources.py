@@ -46,7 +46,7 @@ BUILT_IN: Final[dict[str, ResourceInfo]] = {
     ),
 }
 
-WATCHED_BUILT_IN: Final = ("Namespace", "StatefulSet", "Pod")
+WATCHED_BUILT_IN: Final = ("Namespace", "Node", "StatefulSet", "Pod")
 """The built-in kinds that the cache holds. Pods and StatefulSets are filtered: see `is_ours`."""
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"

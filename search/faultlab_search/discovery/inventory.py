@@ -9,7 +9,7 @@ from faultlab.contract.labels import CHAOS, SCENARIO, SYSTEM_KIND
 from faultlab.contract.replacement import POLICY_NAME
 from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
-from faultlab_operator.faults.partition.resource import ZONE_LABEL
+from faultlab_operator.core.nodes import ZONE_LABEL
 from faultlab_operator.faults.pods import explain_protection
 from faultlab_operator.resources.base import DNS_LABEL
 from faultlab_operator.systems.existing.selection import MAX_NAME_LENGTH

@@ -47,7 +47,7 @@ CLUSTER_WIDE = {
     for kind in ("validatingadmissionpolicies", "validatingadmissionpolicybindings")
     for name in ("faultlab-cross-namespace", "faultlab-pod-faults")
 }
-CLUSTER_WIDE.add("get nodes")  # For their zones.
+CLUSTER_WIDE |= {"get nodes", "watch nodes"}  # For their zones and readiness.
 CLUSTER_WIDE |= {"list nodes", "list servicecidrs.networking.k8s.io"}  # For the cluster's own addresses.
 AT_HOME = {
     "create leases.coordination.k8s.io",

@@ -12,7 +12,7 @@ from faultlab_operator.core.settings import Settings
 from faultlab_operator.errors import Refused
 from faultlab_operator.kinds import KINDS, WATCHED
 from faultlab_operator.process import Operator
-from faultlab_operator.watch import find_keys_to_wake, relist
+from faultlab_operator.watch import find_keys_to_wake, relist, wake_on_changes
 
 from tests.support.polling import until
 
@@ -205,3 +205,21 @@ async def test_foreign_pods_are_not_kept() -> None:
     agent = obj("Pod", "agent", metadata={"labels": {"app.kubernetes.io/name": "faultlab-agent"}})
     await relist(cache, Lists([ours, agent, obj("Pod", "foreign")]), (), "")  # type: ignore[arg-type]
     assert {key.name for key in cache.keys("Pod")} == {"ours", "agent"}
+
+
+def test_a_node_wakes_the_systems_of_its_pods_unless_it_only_sent_a_heartbeat() -> None:
+    def node(version: int, ready: str) -> dict[str, Any]:
+        conditions = [{"type": "Ready", "status": ready, "lastHeartbeatTime": str(version)}]
+        return obj("Node", "a", version, metadata={"namespace": ""}, status={"conditions": conditions})
+
+    cache = Cache()
+    for system, node_name in (("here", "a"), ("elsewhere", "b")):
+        labels = {"faultlab.dev/system-kind": "RaftCluster", "faultlab.dev/system-name": system}
+        cache.put(obj("Pod", f"{system}-0", metadata={"labels": labels}, spec={"nodeName": node_name}))
+    cache.put(node(1, "True"))
+    queue = Mock()
+    wake_on_changes(cache, queue)
+    cache.put(node(2, "True"))
+    queue.wake.assert_not_called()
+    cache.put(node(3, "Unknown"))
+    queue.wake.assert_called_once_with(Key("RaftCluster", "ns", "here"))

@@ -1,11 +1,12 @@
 """NetworkPartition: members of a system stop hearing each other for a while."""
 
-from typing import Annotated, ClassVar, Final, Literal
+from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
 from faultlab.contract.run import CutEdge
 from faultlab_operator.common.edges import MAX_LISTED, SourcesByTarget, group_sources_by_target
+from faultlab_operator.core.nodes import ZONE_LABEL
 from faultlab_operator.faults.edge_matrix import MAX_PODS, EdgeMatrix
 from faultlab_operator.faults.resource import (
     BY_SYSTEM,
@@ -24,7 +25,6 @@ TopologyType = Literal[
 ]
 Direction = Literal["both", "in", "out"]
 ClientSide = Literal["both", "majority", "minority"]
-ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 
 
 class Topology(Model):

@@ -17,11 +17,11 @@ from faultlab_chaos.contract.grudges import Edge, Grudge
 from faultlab_operator.common.edges import MAX_LISTED, collect_endpoints, count_edges
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.workloads import MAX_NAMED, abbreviate_names, summarize_pods
+from faultlab_operator.core.nodes import ZONE_LABEL
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.partition.resource import (
-    ZONE_LABEL,
     Cut,
     NetworkPartition,
     NetworkPartitionSpec,

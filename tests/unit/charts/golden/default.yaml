@@ -81,11 +81,11 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [list, watch]
-  # The zones of the members' nodes, for partitions between zones. The cluster's own addresses, which a fault on
-  # hosts outside it leaves alone.
+  # The zones and readiness of the members' nodes. The cluster's own addresses, which a fault on hosts outside it
+  # leaves alone.
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get, list]
+    verbs: [get, list, watch]
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list]
