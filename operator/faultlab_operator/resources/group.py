@@ -6,20 +6,18 @@ from pydantic import Field
 
 from faultlab.text import join_names
 from faultlab_operator.resources.base import (
-    AGE,
     NO_LOAD_SUFFIX_RULE,
     Column,
     Model,
     Resource,
     Rule,
-    Status,
-    StatusName,
     Text,
     build_system_name_rules,
     build_unchanged_expression,
 )
 from faultlab_operator.resources.containers import Image, Resources
 from faultlab_operator.resources.duration import get_cel_pattern
+from faultlab_operator.resources.system import SYSTEM_COLUMNS, LocatedMember, SystemStatus
 
 MAX_MEMBERS: Final = 32
 
@@ -71,10 +69,9 @@ class GroupSpec(Model):
         cls.rules = (Rule(unchanged, message), *cls.rules)
 
 
-class Member(Model):
+class Member(LocatedMember):
     """One member as the operator last saw it."""
 
-    name: StatusName = Field(description="The member's pod.")
     role: str | None = Field(default=None, max_length=32, description="The role that it reports.")
     reachable: bool = Field(description="Whether the operator reached its admin port at the last poll.")
     ready: bool = Field(default=False, description="Whether it reports that it can serve clients.")
@@ -83,7 +80,7 @@ class Member(Model):
     latest: Text = Field(default="", description="The last event that it reported.")
 
 
-class GroupStatus(Status):
+class GroupStatus(SystemStatus):
     """The observed state of a group."""
 
     ready_members: str | None = Field(
@@ -104,11 +101,11 @@ class Group(Resource):
     """A resource whose members `children/group_reconciler.py` makes."""
 
     columns: ClassVar[tuple[Column, ...]] = (
-        Column("Ready", '.status.conditions[?(@.type=="Ready")].status', description="Whether it serves."),
+        Column("Ready", '.status.conditions[?(@.type=="Ready")].status', description="All members serve."),
         Column("Leader", ".status.leader", description="The current leader."),
         Column("Members", ".status.readyMembers", description="Ready members out of the desired number."),
         Column("Message", '.status.conditions[?(@.type=="Ready")].message', wide=True),
-        AGE,
+        *SYSTEM_COLUMNS,
     )
     root_rules: ClassVar[tuple[Rule, ...]] = (
         *build_system_name_rules(48),

@@ -280,24 +280,6 @@ spec:
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
-              readyMembers:
-                maxLength: 16
-                type: string
-                description: 'As `kubectl get` shows it: 3/3.'
-              leader:
-                maxLength: 63
-                type: string
-                description: The leader that most members follow; none with shards.
-              shards:
-                minimum: 0
-                type: integer
-                description: The number of shards of a Redis Cluster.
-                format: int64
-              term:
-                minimum: 0
-                type: integer
-                description: That leader's term; Redis has none.
-                format: int64
               members:
                 default: []
                 description: The selected pods as the operator last saw them.
@@ -305,9 +287,20 @@ spec:
                   description: One member as the operator last saw it.
                   properties:
                     name:
-                      description: The pod's name.
+                      description: The member's pod.
                       maxLength: 63
                       type: string
+                    node:
+                      maxLength: 253
+                      type: string
+                      description: The Kubernetes node of its pod.
+                    zone:
+                      maxLength: 63
+                      type: string
+                      description: That node's zone, if it has one.
+                    nodeReady:
+                      type: boolean
+                      description: Whether that node is Ready.
                     address:
                       maxLength: 45
                       type: string
@@ -366,6 +359,31 @@ spec:
                   type: object
                 maxItems: 250
                 type: array
+              placement:
+                maxLength: 2048
+                type: string
+                description: The members on each node, as `kubectl get -o wide` shows them.
+              hasBeenReady:
+                type: boolean
+                description: True once the system has been Ready.
+              readyMembers:
+                maxLength: 16
+                type: string
+                description: 'As `kubectl get` shows it: 3/3.'
+              leader:
+                maxLength: 63
+                type: string
+                description: The leader that most members follow; none with shards.
+              shards:
+                minimum: 0
+                type: integer
+                description: The number of shards of a Redis Cluster.
+                format: int64
+              term:
+                minimum: 0
+                type: integer
+                description: That leader's term; Redis has none.
+                format: int64
               stickyMembers:
                 items:
                   maxLength: 253
@@ -415,6 +433,20 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].message
       priority: 1
+    - name: Available
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Available")].status
+      description: Whether it serves, even if some members do not.
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+    - name: SurvivesNodeLoss
+      type: string
+      jsonPath: .status.conditions[?(@.type=="SurvivesNodeLoss")].status
+      description: Whether it would still serve after the loss of any one node.
+      priority: 1
+    - name: Placement
+      type: string
+      jsonPath: .status.placement
+      description: The members on each node.
+      priority: 1

@@ -339,6 +339,40 @@ spec:
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
+              members:
+                default: []
+                description: Where each member runs.
+                items:
+                  description: A member and where it runs. While its pod is gone or unscheduled, that
+                    is where it ran last.
+                  properties:
+                    name:
+                      description: The member's pod.
+                      maxLength: 63
+                      type: string
+                    node:
+                      maxLength: 253
+                      type: string
+                      description: The Kubernetes node of its pod.
+                    zone:
+                      maxLength: 63
+                      type: string
+                      description: That node's zone, if it has one.
+                    nodeReady:
+                      type: boolean
+                      description: Whether that node is Ready.
+                  required:
+                  - name
+                  type: object
+                maxItems: 128
+                type: array
+              placement:
+                maxLength: 2048
+                type: string
+                description: The members on each node, as `kubectl get -o wide` shows them.
+              hasBeenReady:
+                type: boolean
+                description: True once the system has been Ready.
               backends:
                 default: []
                 description: What was seen of each lock.
@@ -530,6 +564,20 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].message
       priority: 1
+    - name: Available
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Available")].status
+      description: Whether it serves, even if some members do not.
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+    - name: SurvivesNodeLoss
+      type: string
+      jsonPath: .status.conditions[?(@.type=="SurvivesNodeLoss")].status
+      description: Whether it would still serve after the loss of any one node.
+      priority: 1
+    - name: Placement
+      type: string
+      jsonPath: .status.placement
+      description: The members on each node.
+      priority: 1

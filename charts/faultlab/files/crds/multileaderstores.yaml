@@ -198,19 +198,6 @@ spec:
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
-              readyMembers:
-                maxLength: 16
-                type: string
-                description: 'As `kubectl get` shows it: 8/8.'
-              leader:
-                maxLength: 63
-                type: string
-                description: The leader, if the members report one.
-              term:
-                minimum: 0
-                type: integer
-                description: The leader's term.
-                format: int64
               members:
                 default: []
                 description: The members as the operator last saw them.
@@ -221,6 +208,17 @@ spec:
                       description: The member's pod.
                       maxLength: 63
                       type: string
+                    node:
+                      maxLength: 253
+                      type: string
+                      description: The Kubernetes node of its pod.
+                    zone:
+                      maxLength: 63
+                      type: string
+                      description: That node's zone, if it has one.
+                    nodeReady:
+                      type: boolean
+                      description: Whether that node is Ready.
                     role:
                       maxLength: 32
                       type: string
@@ -252,6 +250,26 @@ spec:
                   type: object
                 maxItems: 32
                 type: array
+              placement:
+                maxLength: 2048
+                type: string
+                description: The members on each node, as `kubectl get -o wide` shows them.
+              hasBeenReady:
+                type: boolean
+                description: True once the system has been Ready.
+              readyMembers:
+                maxLength: 16
+                type: string
+                description: 'As `kubectl get` shows it: 8/8.'
+              leader:
+                maxLength: 63
+                type: string
+                description: The leader, if the members report one.
+              term:
+                minimum: 0
+                type: integer
+                description: The leader's term.
+                format: int64
             type: object
         x-kubernetes-validations:
         - rule: size(self.metadata.name) <= 48
@@ -268,7 +286,7 @@ spec:
     - name: Ready
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].status
-      description: Whether it serves.
+      description: All members serve.
     - name: Members
       type: string
       jsonPath: .status.readyMembers
@@ -285,6 +303,20 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].message
       priority: 1
+    - name: Available
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Available")].status
+      description: Whether it serves, even if some members do not.
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+    - name: SurvivesNodeLoss
+      type: string
+      jsonPath: .status.conditions[?(@.type=="SurvivesNodeLoss")].status
+      description: Whether it would still serve after the loss of any one node.
+      priority: 1
+    - name: Placement
+      type: string
+      jsonPath: .status.placement
+      description: The members on each node.
+      priority: 1

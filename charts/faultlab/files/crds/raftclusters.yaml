@@ -347,38 +347,6 @@ spec:
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
-              replicas:
-                minimum: 0
-                type: integer
-                description: Member pods that exist.
-                format: int64
-              readyReplicas:
-                minimum: 0
-                type: integer
-                description: Members that are ready.
-                format: int64
-              updatedReplicas:
-                minimum: 0
-                type: integer
-                description: Members that run the current spec.
-                format: int64
-              readyMembers:
-                maxLength: 16
-                type: string
-                description: 'As `kubectl get` shows it: 5/5.'
-              selector:
-                maxLength: 512
-                type: string
-                description: Label selector of the member pods.
-              leader:
-                maxLength: 63
-                type: string
-                description: The leader of the highest term that a member reports.
-              term:
-                minimum: 0
-                type: integer
-                description: The highest term that a member reports.
-                format: int64
               members:
                 default: []
                 description: The members as the operator last saw them.
@@ -389,6 +357,17 @@ spec:
                       description: The member's pod.
                       maxLength: 63
                       type: string
+                    node:
+                      maxLength: 253
+                      type: string
+                      description: The Kubernetes node of its pod.
+                    zone:
+                      maxLength: 63
+                      type: string
+                      description: That node's zone, if it has one.
+                    nodeReady:
+                      type: boolean
+                      description: Whether that node is Ready.
                     id:
                       maxLength: 96
                       type: string
@@ -430,6 +409,45 @@ spec:
                   type: object
                 maxItems: 16
                 type: array
+              placement:
+                maxLength: 2048
+                type: string
+                description: The members on each node, as `kubectl get -o wide` shows them.
+              hasBeenReady:
+                type: boolean
+                description: True once the system has been Ready.
+              replicas:
+                minimum: 0
+                type: integer
+                description: Member pods that exist.
+                format: int64
+              readyReplicas:
+                minimum: 0
+                type: integer
+                description: Members that are ready.
+                format: int64
+              updatedReplicas:
+                minimum: 0
+                type: integer
+                description: Members that run the current spec.
+                format: int64
+              readyMembers:
+                maxLength: 16
+                type: string
+                description: 'As `kubectl get` shows it: 5/5.'
+              selector:
+                maxLength: 512
+                type: string
+                description: Label selector of the member pods.
+              leader:
+                maxLength: 63
+                type: string
+                description: The leader of the highest term that a member reports.
+              term:
+                minimum: 0
+                type: integer
+                description: The highest term that a member reports.
+                format: int64
               initialReplicas:
                 maximum: 9
                 minimum: 1
@@ -585,6 +603,20 @@ spec:
       jsonPath: .spec.reads
       description: What reads promise.
       priority: 1
+    - name: Available
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Available")].status
+      description: Whether it serves, even if some members do not.
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+    - name: SurvivesNodeLoss
+      type: string
+      jsonPath: .status.conditions[?(@.type=="SurvivesNodeLoss")].status
+      description: Whether it would still serve after the loss of any one node.
+      priority: 1
+    - name: Placement
+      type: string
+      jsonPath: .status.placement
+      description: The members on each node.
+      priority: 1

@@ -5,7 +5,6 @@ from typing import Annotated, ClassVar, Final, Literal
 from pydantic import Field
 
 from faultlab_operator.resources.base import (
-    AGE,
     DNS_LABEL,
     SYSTEM_NAME,
     SYSTEM_NAME_ADVICE,
@@ -13,11 +12,10 @@ from faultlab_operator.resources.base import (
     Model,
     Resource,
     Rule,
-    Status,
-    StatusName,
     pattern_field,
 )
 from faultlab_operator.resources.containers import SecretName
+from faultlab_operator.resources.system import SYSTEM_COLUMNS, LocatedMember, SystemStatus
 
 ClientProtocol = Literal["redis", "etcd", "postgres", "http", "tcp", "client"]
 
@@ -198,10 +196,9 @@ class WorkloadReference(Model):
     name: str = Field(max_length=253, description="Its name.")
 
 
-class ExternalMemberStatus(Model):
+class ExternalMemberStatus(LocatedMember):
     """One member as the operator last saw it."""
 
-    name: StatusName = Field(description="The pod's name.")
     address: str | None = Field(default=None, max_length=45, description="The pod's IP address.")
     part: str | None = Field(
         default=None,
@@ -227,7 +224,7 @@ class ExternalMemberStatus(Model):
     version: str | None = Field(default=None, max_length=64, description="The server's version.")
 
 
-class ExistingSystemStatus(Status):
+class ExistingSystemStatus(SystemStatus):
     """What the operator sees of the members.
 
     Conditions: Accepted (the pods are there, speak the configured protocol and may be tested), Ready (all
@@ -272,7 +269,7 @@ class ExistingSystem(Resource):
         Column("Term", ".status.term", "integer", "That leader's.", wide=True),
         Column("Members", ".status.readyMembers", description="Ready members out of all members."),
         Column("Message", '.status.conditions[?(@.type=="Ready")].message', wide=True),
-        AGE,
+        *SYSTEM_COLUMNS,
     )
     root_rules: ClassVar[tuple[Rule, ...]] = (
         Rule("size(self.metadata.name) <= 52", "metadata.name is too long: write at most 52 characters"),

@@ -5,17 +5,16 @@ from typing import Annotated, Any, ClassVar, Final, Literal
 from pydantic import Field
 
 from faultlab_operator.resources.base import (
-    AGE,
     Column,
     Model,
     RecordingResource,
     Rule,
-    Status,
     StatusName,
     Time,
     build_system_name_rules,
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
+from faultlab_operator.resources.system import SYSTEM_COLUMNS, SystemStatus
 
 BackendType = Literal["redis", "redlock", "etcd", "raft"]
 DEFAULT_SERVER_COUNTS: Final[dict[str, int]] = {"redis": 1, "redlock": 5, "etcd": 3, "raft": 3}
@@ -263,7 +262,7 @@ ByBackend = Annotated[str, Field(max_length=192)]
 """A value for each backend in one string, `redis 9, etcd 7`, because a printer column cannot show a list."""
 
 
-class LockComparisonStatus(Status):
+class LockComparisonStatus(SystemStatus):
     """The locks side by side."""
 
     backends: list[BackendStatus] = Field(
@@ -319,7 +318,7 @@ class LockComparison(RecordingResource):
         Column("P99(ms)", ".status.acquireP99", wide=True, description="To acquire the lock."),
         Column("Available(%)", ".status.available", wide=True, description="Of the time."),
         Column("Message", '.status.conditions[?(@.type=="Ready")].message', wide=True),
-        AGE,
+        *SYSTEM_COLUMNS,
     )
     root_rules: ClassVar[tuple[Rule, ...]] = (*build_system_name_rules(40),)
 

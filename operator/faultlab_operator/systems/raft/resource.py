@@ -7,13 +7,11 @@ from pydantic import Field
 from faultlab.contract.member import RaftSettings
 from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.resources.base import (
-    AGE,
     NO_LOAD_SUFFIX_RULE,
     Column,
     Model,
     Resource,
     Rule,
-    Status,
     StatusName,
     build_system_name_rules,
 )
@@ -21,6 +19,7 @@ from faultlab_operator.resources.containers import Image, Resources, SecretName
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.resources.group import LogicalClocks
 from faultlab_operator.resources.quantity import Quantity
+from faultlab_operator.resources.system import SYSTEM_COLUMNS, LocatedMember, SystemStatus
 
 DEFAULT_LOG_BYTES: Final = 64 * 2**20
 VOLUME_TO_LOG_RATIO: Final = 8
@@ -213,10 +212,9 @@ class RaftClusterSpec(Model):
         return min(DEFAULT_LOG_BYTES, int(parse_quantity(self.storage.size)) // VOLUME_TO_LOG_RATIO)
 
 
-class MemberStatus(Model):
+class MemberStatus(LocatedMember):
     """One member as the operator last saw it."""
 
-    name: StatusName = Field(description="The member's pod.")
     id: str | None = Field(
         default=None,
         max_length=96,
@@ -262,7 +260,7 @@ class Configuration(Model):
     joint: bool = Field(default=False, description="A change of voters is under way.")
 
 
-class RaftClusterStatus(Status):
+class RaftClusterStatus(SystemStatus):
     """The observed state of a Raft cluster."""
 
     replicas: int | None = Field(default=None, ge=0, description="Member pods that exist.")
@@ -319,7 +317,7 @@ class RaftCluster(Resource):
             "Updated", ".status.updatedReplicas", "integer", "Members that run the current spec.", wide=True
         ),
         Column("Reads", ".spec.reads", description="What reads promise.", wide=True),
-        AGE,
+        *SYSTEM_COLUMNS,
     )
     scale: ClassVar[dict[str, str] | None] = {
         "specReplicasPath": ".spec.replicas",

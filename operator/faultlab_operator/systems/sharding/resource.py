@@ -5,18 +5,17 @@ from typing import Annotated, ClassVar, Final
 from pydantic import Field
 
 from faultlab_operator.resources.base import (
-    AGE,
     NO_LOAD_SUFFIX_RULE,
     Column,
     Model,
     Resource,
     Rule,
-    Status,
     StatusName,
     Text,
     Time,
     build_system_name_rules,
 )
+from faultlab_operator.resources.system import SYSTEM_COLUMNS, SystemStatus
 from faultlab_operator.systems.sharding.spec import MAX_NODES, ShardedStoreSpec
 
 MAX_LISTED: Final = 128
@@ -107,7 +106,7 @@ class RuleInForce(Model):
     )
 
 
-class ShardedStoreStatus(Status):
+class ShardedStoreStatus(SystemStatus):
     """The observed state of the store. Most of it is reported by the directory's leader."""
 
     replicas: int | None = Field(default=None, ge=0, description="The desired number of node pods.")
@@ -171,7 +170,7 @@ class ShardedStore(Resource):
         Column("Partitioning", ".spec.partitioning.type", wide=True),
         Column("Directory", ".status.leader", description="The directory's leader.", wide=True),
         Column("Map", ".status.mapVersion", "integer", "The map's version.", wide=True),
-        AGE,
+        *SYSTEM_COLUMNS,
     )
     scale: ClassVar[dict[str, str] | None] = {
         "specReplicasPath": ".spec.nodes",
