@@ -37,15 +37,15 @@ class ScaleHandlers:
         """
         response_format = negotiate_format(request)
         name = target.name or ""
-        current = build_scale(
-            target.resource, self._registry.get(target.resource.key, target.namespace, name)
-        )
+        current = self._read_scale(target)
         if request.method == "GET":
             return reply_object(current, as_yaml=response_format.yaml)
         if request.method == "PUT":
             desired = await read_body(request, expected="Scale")
         elif request.method == "PATCH":
-            desired = (await read_patch(request, target.resource))(current)
+            patch = await read_patch(request, target.resource)
+            # The object may have changed while the body arrived, which is no conflict for a patch.
+            desired = patch(self._read_scale(target))
         else:
             raise MethodNotAllowed
         if problem := find_type_error(desired, get_schema("autoscaling", "v1", "Scale") or {}):
@@ -65,6 +65,11 @@ class ScaleHandlers:
             target.resource.key, target.namespace, name, change, None, parse_write_options(request)
         )
         return reply_object(build_scale(target.resource, scaled), as_yaml=response_format.yaml)
+
+    def _read_scale(self, target: Target) -> Object:
+        """Returns the target's current Scale. Raises NotFound if the object does not exist."""
+        obj = self._registry.get(target.resource.key, target.namespace, target.name or "")
+        return build_scale(target.resource, obj)
 
 
 def build_scale(resource: Resource, obj: Object) -> Object:

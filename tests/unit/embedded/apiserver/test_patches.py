@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from faultlab_embedded.apiserver.subresources import scale
 from faultlab_embedded.schema.builtin import get_schema
 from faultlab_embedded.store.patches.strategic import strategic_merge
 
@@ -46,3 +47,22 @@ def test_strategic_merge_follows_its_directives() -> None:
     finalizers = {"metadata": {"$deleteFromPrimitiveList/finalizers": ["x"], "finalizers": ["z"]}}
     result = strategic_merge({"metadata": {"finalizers": ["x", "y"]}}, finalizers, POD_SPEC)
     assert result["metadata"]["finalizers"] == ["z", "y"]
+
+
+async def test_a_patch_of_the_scale_applies_to_an_object_that_changed_while_its_body_arrived(
+    api: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sets = "/apis/apps/v1/namespaces/default/statefulsets"
+    labels = {"app": "web"}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+    spec = {"selector": {"matchLabels": labels}, "template": template}
+    await api.ok("POST", sets, {"metadata": {"name": "web"}, "spec": spec})
+    read_patch = scale.read_patch
+
+    async def read_slowly(*arguments: Any) -> Any:
+        await api.patch(f"{sets}/web", {"metadata": {"labels": {"changed": "meanwhile"}}})
+        return await read_patch(*arguments)
+
+    monkeypatch.setattr(scale, "read_patch", read_slowly)
+    status, answer = await api.patch(f"{sets}/web/scale", {"spec": {"replicas": 5}})
+    assert (status, answer.get("spec")) == (200, {"replicas": 5})
