@@ -36,6 +36,7 @@ from faultlab_operator.common.times import (
 )
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
+from faultlab_operator.core.nodes import locate_pod
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.judge.unrecovered import describe_members, select_required
 from faultlab_operator.loads.pod import get_load_pod_name
@@ -46,6 +47,7 @@ from faultlab_operator.runs.reading import read_record
 from faultlab_operator.runs.record import (
     HISTORY_FILE,
     MachineCpu,
+    MemberLocation,
     get_history_bytes,
     mask_secrets,
     write_record,
@@ -120,6 +122,7 @@ class OngoingRun:
         self.endpoints = EndpointsSampler(services.kube, scenario.metadata.namespace)
         self.diagnostics = DiagnosticsCollector(services, scenario, directory)
         self._restarts = RestartLog()
+        self._locations: dict[str, MemberLocation] = {}
         self.judge: JudgeProcess | None = None
         self.load_started_at: str | None = None
         self.history_complete = False
@@ -230,12 +233,19 @@ class OngoingRun:
                 self._first_effects.setdefault(fault.name, fault.does)
 
     def watch_pods(self, scenario: Scenario, faults: Iterable[ObservedFault]) -> None:
-        """Records the restarts that no fault caused, and starts sampling the load's Service's endpoints.
+        """Records the members' nodes and the restarts that no fault caused, and starts sampling the load's
+        Service's endpoints.
 
         Call it while the load runs.
         """
         killed = list(chain.from_iterable(fault.kills for fault in faults))
-        self._restarts.add(time.time_ns(), self._list_member_pods(), killed)
+        pods = self._list_member_pods()
+        self._restarts.add(time.time_ns(), pods, killed)
+        for pod in pods:
+            if location := locate_pod(self._services.cache, pod):
+                self._locations.setdefault(
+                    pod["metadata"]["name"], MemberLocation(location.node, location.zone)
+                )
         key = get_loaded_system(scenario)
         if key is not None and (system := self.collector.systems.get(key)) is not None:
             port = SYSTEMS[key.kind].topology.client_port(system)
@@ -474,6 +484,7 @@ class OngoingRun:
             endpoints=self.endpoints.to_record() or self._earlier_endpoints,
             restarts=self._restarts.to_record() or self._earlier_restarts,
             corrupted=find_corrupted_pods(faults),
+            locations=self._locations,
             history_bytes=get_history_bytes(self.directory),
             event_count=self.recorder.written,
         )
@@ -528,6 +539,7 @@ class OngoingRun:
             self._earlier_links = record.links
             self._earlier_endpoints = record.endpoints
             self._earlier_restarts = record.restarts
+            self._locations = record.locations
             self.not_serving = record.not_serving
             self._aftermath.record = record.aftermath
             self.missed = record.missed

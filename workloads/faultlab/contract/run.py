@@ -35,6 +35,9 @@ Raise it when a change needs more than a new field with a default, and add a ste
 SIMULATION: Final = "simulation"
 """The `world` of a run in virtual time; only its verdict is stamped in real time."""
 
+OUTSIDE_FAULT: Final = "OutsideFault"
+"""The `kind` of a timeline's fault that somebody else injects. It is not a kind of resource."""
+
 
 class RunEvent(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """One thing that happened: in a member, to a fault, or in the scenario itself."""
@@ -167,7 +170,8 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     when: str = ""
     """The failpoint that the fault waited for, if any."""
     action: str = ""
-    """The action: `pause` or `kill` for a ProcessFault, and `delete`, `evict` or `restart` for a PodFault."""
+    """The action: `pause` or `kill` for a ProcessFault, `delete`, `evict` or `restart` for a PodFault,
+    `isolate`, `powerOff` or `drain` for a fault on nodes, and `outside` if somebody else injected it."""
     restarts: dict[str, int] = {}
     """The container restarts of each pod during the fault, other than those that the fault asked for."""
     measured: str = ""
@@ -208,6 +212,17 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     """The selected members that existed during a partition. Empty if not recorded."""
     refusal: str = ""
     """The reason for which no target was chosen, such as `NoChildProcess`."""
+    nodes: tuple[str, ...] = ()
+    """The nodes that the fault took away. For an outside fault, those that turned NotReady."""
+    opened_at: str | None = None
+    """When the window for an outside fault opened. The other times are those of the observed effect."""
+    closed_at: str | None = None
+    """When that window closed. The effect may last longer."""
+
+    @property
+    def may_kill(self) -> bool:
+        """Whether the fault ends its targets' processes, or may have done so."""
+        return self.action in ("kill", "powerOff", "drain", "outside")
 
     @property
     def onset(self) -> str | None:
