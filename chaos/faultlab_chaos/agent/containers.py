@@ -137,6 +137,20 @@ class ContainerFinder:
         others = (other for other in self._list_by_cgroup() if other.container_id not in listed)
         yield from itertools.islice(others, MAX_CONTAINERS - len(listed))
 
+    def list_pod_processes(self, uids: Collection[str]) -> list[int]:
+        """Returns the live processes in the containers of these pods.
+
+        A sandbox is left out if the runtime's state file shows that it is one.
+        """
+        return [
+            pid
+            for pid, _, member in self._iter_container_processes()
+            if member.pod
+            and member.pod in uids
+            and member.containers
+            and self.read_name(member.containers[-1]) != ""
+        ]
+
     def list_ids(self) -> set[str]:
         """Returns the container ids that have a state directory, which a runtime makes before the start."""
         ids: set[str] = set()

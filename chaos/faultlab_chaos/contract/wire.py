@@ -250,6 +250,22 @@ class HttpInjection(Injection, frozen=True, tag="http"):
     """The addresses of loads. Their probe of new connections must meet the server itself."""
 
 
+class NodeInjection(Injection, frozen=True, tag="node"):
+    """Cuts off the agent's own node, except for `AGENT_PORT`. Its only state has the pod `WHOLE_NODE`."""
+
+    pod_addresses: tuple[str, ...] = ()
+    """The addresses of the node's pods. They still reach the node, so that the kubelet's probes succeed."""
+    power_off: bool = False
+    """Whether to pause the kubelet too, and then to kill the containers of `killed_pods`.
+
+    The state's `series` changes if the kubelet may have run in between, as after a restart of the agent.
+    """
+    killed_pods: tuple[str, ...] = ()
+    """The uids of pods. Under containerd their sandboxes stay, so probes can still enter their networks."""
+
+
+WHOLE_NODE: Final = PodRef("", "", "")
+
 AnyInjection: TypeAlias = (
     PartitionInjection
     | NetworkInjection
@@ -259,6 +275,7 @@ AnyInjection: TypeAlias = (
     | StressInjection
     | LieInjection
     | HttpInjection
+    | NodeInjection
 )
 
 

@@ -12,6 +12,7 @@ from faultlab_chaos.contract.wire import (
     Injection,
     LieInjection,
     NetworkInjection,
+    NodeInjection,
     PartitionInjection,
     ProcessInjection,
     StressInjection,
@@ -22,6 +23,7 @@ from faultlab_chaos.injectors.disk.injector import DiskInjector
 from faultlab_chaos.injectors.http.injector import HttpInjector
 from faultlab_chaos.injectors.lie.injector import LieInjector
 from faultlab_chaos.injectors.network.injector import NetworkInjector
+from faultlab_chaos.injectors.node.injector import NodeInjector
 from faultlab_chaos.injectors.observers import observe as observe
 from faultlab_chaos.injectors.partition.injector import PartitionInjector
 from faultlab_chaos.injectors.process.children import find_worker as find_worker
@@ -37,5 +39,6 @@ INJECTORS: Final[dict[type[Injection], type[Injector[Any]]]] = {
     StressInjection: StressInjector,
     LieInjection: LieInjector,
     HttpInjection: HttpInjector,
+    NodeInjection: NodeInjector,
 }
 """Maps each wire type to its injector."""

@@ -20,8 +20,8 @@ table that stays drops nothing. A renewal empties the sets and fills them again 
 import errno
 import hashlib
 import socket
-from collections.abc import Iterable
-from typing import Final, NamedTuple
+from collections.abc import Iterable, Mapping
+from typing import Final, NamedTuple, TypeAlias
 
 import msgspec
 
@@ -41,20 +41,36 @@ Conntrack hooks at -200 and the raw table at -300, so packets of established con
 """
 _NEIGHBOUR_SOLICITATION: Final = 135
 _NEIGHBOUR_ADVERTISEMENT: Final = 136
-_RULES: Final = (
-    # Neighbour discovery is IPv6's ARP, which no rule sees. Without it, a pod that drops a neighbour's
-    # packets could not send to that neighbour, so a one-way cut would go both ways.
+ACCEPT_NEIGHBOUR_DISCOVERY: Final = (
     nft.match_protocol(socket.IPPROTO_ICMPV6)
     + nft.load(nft.TRANSPORT_HEADER, 0, 1)
     + nft.compare(bytes([_NEIGHBOUR_SOLICITATION]), nft.AT_LEAST)
     + nft.compare(bytes([_NEIGHBOUR_ADVERTISEMENT]), nft.AT_MOST)
-    + nft.accept(),
-    nft.match_family(socket.AF_INET) + nft.load(nft.NETWORK_HEADER, 12, 4) + nft.look_up("ipv4") + nft.drop(),
-    nft.match_family(socket.AF_INET6)
-    + nft.load(nft.NETWORK_HEADER, 8, 16)
-    + nft.look_up("ipv6")
-    + nft.drop(),
+    + nft.accept()
 )
+"""Neighbour discovery is IPv6's ARP, which no rule sees.
+
+Without it, a pod that drops a neighbour's packets could not send to that neighbour, so a one-way cut would go
+both ways.
+"""
+
+Chains: TypeAlias = Mapping[tuple[str, int], Iterable[bytes]]
+"""The rules of a table's chains, by the name and the hook of each."""
+
+
+def match_addresses(verdict: bytes, *, destination: bool = False) -> list[bytes]:
+    """Returns the rules that give the verdict to packets whose source, or destination, is in the sets."""
+    ipv4 = nft.load(nft.NETWORK_HEADER, 16 if destination else 12, 4) + nft.look_up("ipv4")
+    ipv6 = nft.load(nft.NETWORK_HEADER, 24 if destination else 8, 16) + nft.look_up("ipv6")
+    return [
+        nft.match_family(socket.AF_INET) + ipv4 + verdict,
+        nft.match_family(socket.AF_INET6) + ipv6 + verdict,
+    ]
+
+
+_POD_CHAINS: Final[Chains] = {
+    ("arrivals", nft.PREROUTING): [ACCEPT_NEIGHBOUR_DISCOVERY, *match_addresses(nft.drop())]
+}
 
 
 class Label(msgspec.Struct, frozen=True, array_like=True):
@@ -92,8 +108,10 @@ def filter_by_owner(owner: str, tables: Iterable[str]) -> set[str]:
 class Partitions:
     """Reads and changes the partition tables of one network namespace."""
 
-    def __init__(self, kernel: nftables.Kernel) -> None:
+    def __init__(self, kernel: nftables.Kernel, chains: Chains = _POD_CHAINS) -> None:
+        """`chains` decide what a table does with its addresses. By default it drops their packets."""
         self._kernel = kernel
+        self._chains = chains
 
     def tables(self) -> set[str]:
         """Returns the names of all partition tables in the namespace, whichever agent made them."""
@@ -111,7 +129,7 @@ class Partitions:
     def cut(
         self, name: str, label: Label, sources: Iterable[str], lease_ms: int, *, exists: bool = False
     ) -> None:
-        """Atomically installs or renews the table that drops packets from exactly `sources` for `lease_ms`.
+        """Atomically installs or renews the table, whose sets then hold exactly `sources` for `lease_ms`.
 
         Raises KernelRefused, in which case nothing has changed.
         """
@@ -128,13 +146,16 @@ class Partitions:
             except KernelRefused as refused:
                 if refused.code != errno.ENOENT:
                     raise  # ENOENT: somebody has deleted the table, so create it again.
+        chains: list[Message] = []
+        for (chain, hook), rules in self._chains.items():
+            chains += table.add_chain(chain, hook, rules, priority=_BEFORE_CONNTRACK)
         self._kernel.commit(
             [
                 table.add(),  # This lets the deletion succeed whether or not the table exists.
                 table.delete(),
                 table.add(),
                 *table.add_sets(_SETS, nftables.encode_comment(msgspec.json.encode(label))),
-                *table.add_chain("arrivals", nft.PREROUTING, _RULES, priority=_BEFORE_CONNTRACK),
+                *chains,
                 *fill,
             ]
         )

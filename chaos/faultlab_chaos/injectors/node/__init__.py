@@ -1,0 +1,1 @@
+"""Cuts off or powers off the node on which the agent runs."""
