@@ -6,7 +6,15 @@ import typer
 
 from faultlab_cli.commands import completion
 from faultlab_cli.errors import CliError
-from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption, make_output_option
+from faultlab_cli.options import (
+    DEFAULT_LAB_NAMESPACE,
+    Context,
+    Kubeconfig,
+    LabNamespace,
+    Namespace,
+    WorldOption,
+    make_output_option,
+)
 from faultlab_cli.terminal.documents import Output, print_document
 
 
@@ -36,8 +44,9 @@ def get(
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
+    lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
-    """Show objects."""
+    """Show objects. Warns if the operator is away, because their statuses are then old."""
     from faultlab_cli.world.contexts import connect_existing
 
     kube = connect_existing(world, kubeconfig, context)
@@ -46,6 +55,7 @@ def get(
 
     target_namespace = None if all_namespaces else namespace or kube.namespace
     words = [kind, *(name or ())]
+    objects.warn_of_old_statuses(kube, PlainPrinter(stderr=True), words, lab_namespace, watch=watch)
     objects.get(
         kube, PlainPrinter(), words, namespace=target_namespace, output=output, selector=selector, watch=watch
     )

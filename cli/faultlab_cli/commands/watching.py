@@ -47,12 +47,17 @@ def top(
 
     q or Ctrl-C ends it. If standard output is not a terminal, it prints one snapshot, as with --once.
     """
+    from faultlab_cli.cluster.operator_lease import describe_absence, watch_absence
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.terminal.console import PipedConsole
     from faultlab_cli.world.contexts import connect_existing
 
     console = PipedConsole()
-    operator = OperatorPod(connect_existing(world, kubeconfig, context), lab_namespace)
+    kube = connect_existing(world, kubeconfig, context)
+    # Its pod stays Ready for most of a minute after its node is lost.
+    if warning := describe_absence(kube, lab_namespace):
+        typer.echo(warning, err=True)
+    operator = OperatorPod(kube, lab_namespace)
     operator.await_ready(lambda text: typer.echo(text, err=True))
     if output is not Output.table:
         from faultlab_cli.watching.state import filter_by_namespace
@@ -65,7 +70,9 @@ def top(
     if once or not console.is_terminal:
         screen.print_once(operator, console, namespace)
     else:
-        screen.watch(operator, console, namespace)
+        warnings = [""]
+        watch_absence(kube, lab_namespace, warnings.append)
+        screen.watch(operator, console, namespace, lambda: warnings[-1])
 
 
 def events(

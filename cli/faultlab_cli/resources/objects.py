@@ -10,7 +10,8 @@ from typing import Any
 
 import httpx
 
-from faultlab_cli.cluster.kube import Document, Kube, Resource
+from faultlab_cli.cluster.kube import OWN_GROUP, Document, Kube, Resource
+from faultlab_cli.cluster.operator_lease import describe_absence, watch_absence
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.manifest_files import read_manifests
 from faultlab_cli.resources import tables
@@ -63,6 +64,18 @@ def get(
         console.print_json(data=document)
     else:
         sys.stdout.write(to_yaml(document))
+
+
+def warn_of_old_statuses(
+    kube: Kube, console: Printer, words: Sequence[str], lab_namespace: str, *, watch: bool
+) -> None:
+    """Warns if the arguments name a kind of the lab and the operator is away; with `watch`, also later."""
+    if all(resource.group != OWN_GROUP for resource, _ in resolve_refs(kube, words)):
+        return
+    if watch:
+        watch_absence(kube, lab_namespace, lambda warning: console.print(warning or "The operator is back."))
+    elif warning := describe_absence(kube, lab_namespace):
+        console.print(warning)
 
 
 def _merge_into_list(documents: Sequence[Document]) -> Document:

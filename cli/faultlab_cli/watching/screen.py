@@ -39,10 +39,12 @@ def print_once(operator: OperatorPod, console: Console, namespace: str | None = 
         console.print(line, soft_wrap=True)
 
 
-def watch(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
+def watch(
+    operator: OperatorPod, console: Console, namespace: str | None, get_warning: Callable[[], str]
+) -> None:
     """Shows the lab live on a full screen until q is pressed, and then restores the terminal.
 
-    The keys for up and down scroll.
+    The keys for up and down scroll. The footer shows the result of `get_warning`, unless it is empty.
     """
     feed = Feed(follow(operator, HISTORY_S))
     state = LabState(namespace)
@@ -59,24 +61,22 @@ def watch(operator: OperatorPod, console: Console, namespace: str | None = None)
             while (remaining_s := frame_end - time.monotonic()) > 0:
                 for update in feed.take(remaining_s):
                     if isinstance(update, ConnectionChange):
-                        stream_error = update.error
+                        stream_error = update.error and f"No updates: {' '.join(update.error.split())}"
                     else:
                         state.apply(update)
                         clock.synchronize(update.at_ms)
             lines = draw(state, clock.now_ms(), console.width) if state.at_ms else [Text("Connecting ...")]
             first_line = max(min(first_line, len(lines) - console.height + 1), 0)
+            warning = get_warning() or stream_error
             live.update(
-                Group(*_render_page(lines, first_line, console.width, console.height, stream_error)),
-                refresh=True,
+                Group(*_render_page(lines, first_line, console.width, console.height, warning)), refresh=True
             )
 
 
-def _render_page(
-    lines: list[Text], first_line: int, width: int, height: int, stream_error: str
-) -> list[Text]:
+def _render_page(lines: list[Text], first_line: int, width: int, height: int, warning: str) -> list[Text]:
     """Returns the lines from `first_line` on that fit the screen, padded, and a footer of key hints.
 
-    A `stream_error` replaces the hints.
+    A `warning` replaces the hints.
     """
     room = max(height - 1, 1)
     visible = lines[first_line : first_line + room]
@@ -85,8 +85,8 @@ def _render_page(
     footer = Text("q quits", "dim")
     if hidden > 0:
         footer.append(f"   ↑ ↓ show {hidden} more lines")
-    if stream_error:
-        footer = Text(f"No updates: {' '.join(stream_error.split())}", "bold yellow")
+    if warning:
+        footer = Text(warning, "bold yellow")
     footer.truncate(width, overflow="ellipsis")
     return [*visible, footer]
 
