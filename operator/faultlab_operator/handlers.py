@@ -118,6 +118,7 @@ async def stop(memo: kopf.Memo, **_: Any) -> None:
 @kopf.on.event(API_VERSION, "httpfaults")
 @kopf.on.event(API_VERSION, "processfaults")
 @kopf.on.event(API_VERSION, "podfaults")
+@kopf.on.event(API_VERSION, "nodefaults")
 @kopf.on.event(API_VERSION, "clockfaults")
 @kopf.on.event(API_VERSION, "diskfaults")
 @kopf.on.event(API_VERSION, "stressfaults")

@@ -98,6 +98,8 @@ class Settings:
 
     Faults may then name any namespace, and a run may keep the logs of any of its pods.
     """
+    node_faults: Annotated[bool, Field(description="true or false")] = False
+    """Whether faults may hit whole nodes."""
 
     @property
     def identity(self) -> str:

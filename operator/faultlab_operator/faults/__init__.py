@@ -7,7 +7,7 @@ of a kind; they look it up in the table.
 from collections.abc import Iterator
 from typing import Any, Final
 
-from faultlab_operator.faults import clock, disk, http, lie, network, partition, pod, process, stress
+from faultlab_operator.faults import clock, disk, http, lie, network, node, partition, pod, process, stress
 from faultlab_operator.faults.contract import FaultKind
 from faultlab_operator.faults.verdict_hooks import Comparison
 from faultlab_operator.systems.checks import Check
@@ -24,6 +24,7 @@ FAULTS: Final[dict[str, FaultKind[Any]]] = {
         lie.FAULT,
         pod.FAULT,
         http.FAULT,
+        node.FAULT,
     )
 }
 """All faults, by the kind of their resource."""

@@ -36,8 +36,8 @@ def crosses_namespaces(fault: FaultResource) -> bool:
 
 
 def needs_check(fault: FaultResource) -> bool:
-    """Returns whether the fault needs authorization, as it crosses namespaces or uses the API server."""
-    return crosses_namespaces(fault) or FAULTS[fault.kind_name].api is not None
+    """Returns whether the fault needs authorization, as it crosses namespaces or its kind asks for it."""
+    return crosses_namespaces(fault) or FAULTS[fault.kind_name].admission is not None
 
 
 class NamespaceAccess:
@@ -54,7 +54,7 @@ class NamespaceAccess:
         Raises Unavailable.
         """
         if not self._services.settings.single_user:
-            policies = (POLICY, *(kind.api.policy for kind in FAULTS.values() if kind.api is not None))
+            policies = (POLICY, *(kind.admission.policy for kind in FAULTS.values() if kind.admission))
             self._enforced_since = {name: await self._find_policy(name) for name in policies}
         self.loaded = True
 
@@ -62,11 +62,15 @@ class NamespaceAccess:
         """Returns why the fault may not affect the namespaces that it names, or None if it may.
 
         Unless an admission policy has checked the fault, another namespace must allow the fault's own, and a
-        fault that uses the API server needs the namespace's consent label.
+        fault of a kind with `admission` needs the namespace's consent label.
         """
         if not needs_check(fault):
             return None
-        api = FAULTS[fault.kind_name].api
+        try:
+            FAULTS[fault.kind_name].check_consent(self._services, fault)
+        except Refusal as error:
+            return error
+        admission = FAULTS[fault.kind_name].admission
         own = fault.metadata.namespace
         named = _list_named_namespaces(fault)
         pinned = fault.status.namespace
@@ -83,10 +87,10 @@ class NamespaceAccess:
                 allowed = self._get_allowed_sources(namespace)
                 if not allowed & {own, "*"}:
                     return self._refuse_without_consent(own, namespace, allowed)
-            if api is not None and not self._was_checked(fault, api.policy):
+            if admission is not None and not self._was_checked(fault, admission.policy):
                 labels = self._get_metadata(namespace).get("labels") or {}
-                if labels.get(api.consent_label) != "enabled":
-                    return self._refuse_without_label(namespace, api.policy, api.consent_label)
+                if labels.get(admission.consent_label) != "enabled":
+                    return self._refuse_without_label(namespace, *admission)
         return None
 
     async def _find_policy(self, name: str) -> datetime | None:

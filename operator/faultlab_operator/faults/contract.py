@@ -89,6 +89,8 @@ class Scope:
     """The name of each member's workload, where the lab did not make the pods."""
     by_traffic: Sequence[str] | None = None
     """The members that carry traffic, the busiest first; None if that was not measured."""
+    nodes: Mapping[str, "Object"] = field(default_factory=dict)
+    """All of the cluster's Nodes by name, for a fault on nodes."""
 
     @property
     def roster(self) -> Members:
@@ -185,10 +187,6 @@ class ApiFault(NamedTuple, Generic[FaultT]):
 
     Returns the seconds until the next pass.
     """
-    policy: str
-    """The admission policy that checks that the fault's author has those rights too."""
-    consent_label: str
-    """The label by which a namespace allows faults that this policy has not checked."""
     find_successors: (
         Callable[["KubeClient", FaultT, datetime], Awaitable[dict[str, "Object | None"]]] | None
     ) = None
@@ -196,6 +194,17 @@ class ApiFault(NamedTuple, Generic[FaultT]):
 
     A workload that still lacks a pod is listed with None.
     """
+    applies: Callable[[FaultT], bool] = lambda _: True
+    """Returns whether the fault is carried out this way, if agents carry out the kind's other faults."""
+
+
+class Admission(NamedTuple):
+    """How a kind that reaches further than its namespace's members learns that its author may do so."""
+
+    policy: str
+    """The admission policy that checks that the fault's author could do the same by hand."""
+    consent_label: str
+    """The label by which a namespace allows faults that this policy has not checked."""
 
 
 class RelayPlan(NamedTuple):
@@ -329,7 +338,15 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     before and after the heal, when the agents may already have dropped it. Raises AgentError."""
     nemesis: tuple[NemesisFault, ...] = ()
     measure_every_s: float = 1.0
+    heal_wait_s: float = 0.0
+    """How much longer than usual the heal may take to show in the proof."""
     api: ApiFault[FaultT] | None = None
+    admission: Admission | None = None
+    check_consent: Callable[["Services", FaultT], None] = lambda _services, _fault: None
+    """Raises Refusal if the fault, with what it has chosen so far, is not allowed. An active fault then ends.
+
+    Only for a kind with `admission`. Called very often, so it reads only the cache.
+    """
     replaces: Callable[[FaultT], Replacement] | None = None
     """Returns the pods that the fault has removed so far, and their successors.
 
@@ -375,9 +392,13 @@ class FaultKind(NamedTuple, Generic[FaultT]):
         """Whether a run hook acts for this kind's faults: its own, or the one that carries out `relays`."""
         return self.run_hook is not None or self.relays is not None
 
+    def get_api(self, fault: FaultT) -> ApiFault[FaultT] | None:
+        """Returns how the operator itself carries out this fault, or None if agents do."""
+        return self.api if self.api is not None and self.api.applies(fault) else None
+
     def capabilities_for(self, fault: FaultT) -> list[str]:
         """Returns the names of the features that a node must support for this fault, given its settings."""
-        needed = [self.needs]
+        needed = [self.needs] if self.needs else []
         for variant in self.variants:
             if variant.applies(fault):
                 needed += variant.needs

@@ -183,7 +183,7 @@ class FaultReconciler:
         status = fault.status
         if refusal is not None:
             await write.interrupt(refusal.reason, str(refusal))
-        if (api := FAULTS[fault.kind_name].api) is not None:
+        if (api := FAULTS[fault.kind_name].get_api(fault)) is not None:
             ending = refusal is not None or is_heal_requested(fault)
             if not status.injected_at and not ending:
                 self._announce(fault, write)
@@ -259,6 +259,10 @@ class FaultReconciler:
         names = FAULTS[fault.kind_name].touches(fault)
         return locate_pods(fault, names, fault.target_namespace, self._services.cache)
 
+    def _list_nodes(self, fault: FaultResource) -> list[str]:
+        """Returns the nodes that the fault has chosen, or else those of its pods."""
+        return sorted(fault.status.node_names or {pod.node for pod in self._locate_pods(fault).values()})
+
     async def _select_targets(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         """Selects the fault's targets once it is due and permitted, and then injects it unless it is a dry
         run.
@@ -315,14 +319,14 @@ class FaultReconciler:
             await write.save("Selected", kind.describe(fault))
         if all(known.id != fault.id for known in self._faults.open()):
             return 0.0  # Deleted meanwhile; one of the same name is another fault.
-        if kind.api is not None:
+        if kind.get_api(fault) is not None:
             return 0.0  # It cannot be undone, so the next pass acts on the choice as it was stored.
         return await self._inject(fault, write)
 
     async def _check_versions(self, fault: FaultResource) -> None:
         """Raises NotYet if the fault would need an agent of another version."""
-        nodes = {pod.node for pod in self._locate_pods(fault).values()}
-        if FAULTS[fault.kind_name].needs and (mismatch := await self._agents.find_version_mismatch(nodes)):
+        nodes = self._list_nodes(fault) if FAULTS[fault.kind_name].capabilities_for(fault) else []
+        if mismatch := await self._agents.find_version_mismatch(nodes):
             raise NotYet("VersionMismatch", mismatch)
 
     async def _probe_ahead(self, fault: FaultResource, wait_s: float) -> None:
@@ -639,8 +643,7 @@ class FaultReconciler:
         if write.since("Healed") is None:
             await self._measure(fault, write)
         self._leases.sync()
-        node_names = sorted({pod.node for pod in self._locate_pods(fault).values()})
-        nodes = [self._leases.get_node(name) for name in node_names]
+        nodes = [self._leases.get_node(name) for name in self._list_nodes(fault)]
         late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
         clock = self._services.clock
         # An agent that does not answer may still apply the fault, but only until its lease expires.
@@ -678,7 +681,7 @@ class FaultReconciler:
         is_inherited = parse_time(status.injected_at or status.healed_at) < self._started_at
         window_s = INHERITED_VERIFY_WINDOW_S if is_inherited and not fault.scenario else VERIFY_WINDOW_S
         waited_s = (now - parse_time(status.healed_at)).total_seconds()
-        given_up = waited_s > window_s
+        given_up = waited_s > window_s + FAULTS[fault.kind_name].heal_wait_s
         write.condition("HealVerified", False if given_up else None, "ProbesDisagree", proof.said)
         await write.save(*(("HealNotVerified", proof.said) if given_up else ()), warning=given_up)
         if given_up:

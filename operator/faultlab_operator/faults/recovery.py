@@ -34,11 +34,13 @@ async def report_recovery(services: Services, fault: FaultResource, write: Fault
     """
     status = fault.status
     now = services.clock.now()
-    if not (status.injected_at and status.healed_at) or status.is_true(RECOVERED):
+    # A node's pods can come back only after the node has.
+    healed_at = status.heal_verified_at if fault.spec.on_nodes else status.healed_at
+    if not (status.injected_at and healed_at) or status.is_true(RECOVERED):
         return False
     if status.heal_verified_at and FAULTS[fault.kind_name].replaces is not None:
         return False  # That heal is verified by the successors' readiness.
-    healed = parse_time(status.healed_at)
+    healed = parse_time(healed_at)
     is_reported = write.since(RECOVERED) is not None
     if not is_reported and (now - healed).total_seconds() > NOTICE_S:
         return False
@@ -87,8 +89,8 @@ async def _find_targets(services: Services, fault: FaultResource) -> dict[str, O
     system = fault.spec.selector and fault.spec.selector.system
     if system and cache.get(system.kind, namespace, system.name) is None:
         return {}
-    if kind.api is not None and kind.api.find_successors is not None:
-        return await kind.api.find_successors(services.kube, fault, services.clock.now())
+    if (api := kind.get_api(fault)) is not None and api.find_successors is not None:
+        return await api.find_successors(services.kube, fault, services.clock.now())
     try:
         members = find_scope(fault, cache).members
     except (NotYet, Refusal):

@@ -163,6 +163,11 @@ class FaultSpec(_OrderedModel):
         return False
 
     @property
+    def on_nodes(self) -> bool:
+        """Whether the fault acts on whole nodes, which are then in `status.node_names`."""
+        return False
+
+    @property
     def named_loads(self) -> tuple[str, ...]:
         """The LoadTests that the spec names."""
         return ()
@@ -361,6 +366,11 @@ class FaultStatus(_OrderedModel, Status):
     def shown(self) -> str:
         """The chosen targets as a short text for messages."""
         raise NotImplementedError
+
+    @property
+    def node_names(self) -> tuple[str, ...]:
+        """The nodes on which the fault acts as a whole."""
+        return ()
 
     @property
     def lifted(self) -> bool:

@@ -33,6 +33,17 @@ def find_scope(fault: FaultResource, cache: Cache) -> Scope:
 
     Raises Refusal if faults are not allowed or the selector is wrong, and NotYet if nothing matches.
     """
+    if not fault.spec.on_nodes:
+        return _find_system(fault, cache)
+    nodes = {node["metadata"]["name"]: node for node in cache.list("Node")}
+    # A system only helps to choose the nodes. The fault and its proofs go on if the system is deleted.
+    if fault.spec.selector is None or fault.status.is_true("Selected"):
+        return Scope(Key("", fault.target_namespace, ""), (), (), {}, nodes=nodes)
+    return replace(_find_system(fault, cache), nodes=nodes)
+
+
+def _find_system(fault: FaultResource, cache: Cache) -> Scope:
+    """Returns the scope of the system that the selector matches. Raises Refusal and NotYet."""
     selector = fault.spec.selector
     if selector is None:
         raise Refusal("NoSelector", f"write spec.selector: {BY_SYSTEM}")

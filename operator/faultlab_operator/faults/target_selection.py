@@ -68,7 +68,7 @@ async def choose(
             )
 
     scope = with_container_choices(fault, scope, services.cache, namespace_services)
-    nodes = {pod.node for pod in scope.pods.values() if kind.needs}
+    nodes = {pod.node for pod in scope.pods.values() if kind.capabilities_for(fault)}
     if fault.spec.needs_node_labels:
         scope = replace(scope, node_labels={node: await _read_node_labels(services, node) for node in nodes})
     if fault.spec.needs_traffic:
@@ -79,18 +79,22 @@ async def choose(
                 services.members.refresh(scope.system), *(query_agent(node) for node in nodes)
             )
     status = choose_now(services, fault, scope, others)
-    if kind.api is not None:
-        chosen = fault.model_copy(update={"status": status})
-        await kind.api.prepare(services.kube, chosen)
-        _record_description(chosen)
-    for name in sorted(kind.touches(fault.model_copy(update={"status": status})) & scope.pods.keys()):
+    chosen = fault.model_copy(update={"status": status})
+    for node in status.node_names:
+        await query_agent(node)
+        if problem_by_node.get(node):
+            raise Refusal("NodeCannot", f"node {node} cannot do this: {problem_by_node[node]}")
+    for name in sorted(kind.touches(chosen) & scope.pods.keys()):
         node = scope.pods[name].node
         if problem_by_node.get(node):
             raise Refusal(
                 "NodeCannot", f"node {node}, where pod {name} is, cannot do this: {problem_by_node[node]}"
             )
     if kind.look_up is not None:
-        await kind.look_up(services, agents, fault.model_copy(update={"status": status}), scope)
+        await kind.look_up(services, agents, chosen, scope)
+    if (api := kind.get_api(fault)) is not None:
+        await api.prepare(services.kube, chosen)
+        _record_description(chosen)
     await record_services(services, status, scope)
     return status
 
@@ -249,15 +253,22 @@ def _find_overlapping(
     """Returns the other faults of the same kind that are active on these members, or about to be.
 
     Raises NotYet while the heal of one is being verified: a new fault would make that heal look failed.
+    A fault on nodes gets all the others, since it has yet to choose its nodes.
     """
     now = services.clock.now()
-    overlapping = [
+    others = [
         other
         for other in faults
         if other.kind_name == fault.kind_name
         and other.metadata.uid != fault.metadata.uid
-        and other.target_namespace == scope.system.namespace
         and (is_wanted(other, now) or is_healing(other, now))
+    ]
+    if fault.spec.on_nodes:
+        return tuple(others)
+    overlapping = [
+        other
+        for other in others
+        if other.target_namespace == scope.system.namespace
         and FAULTS[fault.kind_name].touches(other) & set(scope.members)
     ]
     for other in overlapping:

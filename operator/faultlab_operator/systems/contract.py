@@ -213,6 +213,8 @@ class Clients(NamedTuple):
 
     Their pods serve a load pod's API on LOCUST_PORT. A scenario with such a system needs no load.
     """
+    witnesses: Callable[[Mapping[str, Any]], tuple[str, ...]] = lambda _: ()
+    """Returns the members that keep the record against which `histories` are checked."""
     serves_clients: Callable[[str], bool] = lambda _: True
     """Returns whether the named member is a load's endpoint. A partition's side without one needs no load."""
     login: Callable[[Any], str | None] = lambda _: None

@@ -1226,6 +1226,7 @@ spec:
                           - LieFault
                           - PodFault
                           - HttpFault
+                          - NodeFault
                           type: string
                         spec:
                           description: The spec of the fault's kind, with all fields of that kind; validated

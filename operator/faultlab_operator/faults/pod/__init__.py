@@ -4,7 +4,7 @@ from typing import Final
 
 from faultlab.contract.replacement import CONSENT_LABEL, POLICY_NAME
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.faults.contract import ApiFault, FaultKind, Verb
+from faultlab_operator.faults.contract import Admission, ApiFault, FaultKind, Verb
 from faultlab_operator.faults.pod import doubts
 from faultlab_operator.faults.pod.removal import find_successors, step
 from faultlab_operator.faults.pod.resource import PodFault
@@ -62,13 +62,8 @@ FAULT: Final[FaultKind[PodFault]] = FaultKind(
     makes=_get_label,
     verb_for=_choose_verb,
     kills=_list_ended_containers,
-    api=ApiFault(
-        prepare=find_workloads,
-        step=step,
-        policy=POLICY_NAME,
-        consent_label=CONSENT_LABEL,
-        find_successors=find_successors,
-    ),
+    api=ApiFault(prepare=find_workloads, step=step, find_successors=find_successors),
+    admission=Admission(POLICY_NAME, CONSENT_LABEL),
     replaces=lambda fault: fault.status.replacement,
     verdict_hooks=VerdictHooks(doubts=(doubts.NO_POD_EVICTED,), find_untested_doubt=_find_untested_doubt),
 )

@@ -31,6 +31,7 @@ from faultlab_operator.systems.locks.members import (
     SERVER,
     build_placements,
     get_dashboard_name,
+    get_guard_name,
     get_locker_names,
 )
 from faultlab_operator.systems.locks.report_section import build_report_section, measure_losses_noticed_late
@@ -136,7 +137,12 @@ SYSTEM: Final = System(
         programs=_fetch_programs,
         awaits_next_holder=awaits_next_holder,
     ),
-    clients=Clients(endpoints=lambda _: (), histories=_list_history_writers, dashboard=get_dashboard_name),
+    clients=Clients(
+        endpoints=lambda _: (),
+        histories=_list_history_writers,
+        witnesses=lambda manifest: (get_guard_name(manifest["metadata"]["name"]),),
+        dashboard=get_dashboard_name,
+    ),
     checks=Checks(CHECKS, part=get_event_lock),
     display=Display(
         report_section=build_report_section,

@@ -1,0 +1,965 @@
+# Generated from faultlab_operator.api by `make generate`; change the models instead.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: nodefaults.faultlab.dev
+  labels:
+    app.kubernetes.io/part-of: faultlab
+spec:
+  group: faultlab.dev
+  scope: Namespaced
+  names:
+    kind: NodeFault
+    listKind: NodeFaultList
+    plural: nodefaults
+    singular: nodefault
+    shortNames:
+    - ndfault
+    categories:
+    - faultlab
+    - all
+  versions:
+  - name: v1alpha1
+    served: true
+    storage: true
+    schema:
+      openAPIV3Schema:
+        description: Whole nodes are cut off, powered off or drained.
+        type: object
+        properties:
+          apiVersion:
+            type: string
+          kind:
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: Which nodes are lost, and how. `mode` counts nodes, and the `mode` of `target`
+              counts members.
+            properties:
+              action:
+                description: 'isolate: the node, its kubelet and its pods reach nothing else. powerOff:
+                  the same, and its pods'' containers die at once and stay dead; unsynced writes survive.
+                  drain: it is cordoned, and its pods are evicted within their disruption budgets.'
+                enum:
+                - isolate
+                - powerOff
+                - drain
+                type: string
+              nodes:
+                items:
+                  maxLength: 253
+                  type: string
+                  x-kubernetes-validations:
+                  - message: write a name that `kubectl get nodes` shows
+                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                maxItems: 32
+                minItems: 1
+                type: array
+                description: The nodes with these names.
+              nodeLabels:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                  x-kubernetes-validations:
+                  - message: write a label's value, such as demo
+                    rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
+                maxProperties: 8
+                minProperties: 1
+                type: object
+                description: 'The nodes that have all of these labels, such as {topology.kubernetes.io/zone:
+                  a}.'
+              selector:
+                description: 'Which pods it may affect. Inside a Scenario: its system, when left out.'
+                properties:
+                  system:
+                    description: All members of this system.
+                    properties:
+                      kind:
+                        description: The system's kind.
+                        enum:
+                        - RaftCluster
+                        - ExistingSystem
+                        - PaxosGroup
+                        - ByzantineGroup
+                        - LockComparison
+                        - ShardedStore
+                        - QuorumStore
+                        - ReplicatedStore
+                        - MultiLeaderStore
+                        - OrderProcessing
+                        type: string
+                      name:
+                        description: The system's name, in this namespace.
+                        maxLength: 52
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'a system''s name is also its Service''s name: write lowercase letters,
+                            digits and ''-'', beginning with a letter, such as demo or demo-2'
+                          rule: self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+                    required:
+                    - kind
+                    - name
+                    type: object
+                  labelSelectors:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a label's value, such as demo
+                        rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
+                    maxProperties: 8
+                    type: object
+                    description: Member pods that carry all of these labels.
+                  namespaces:
+                    items:
+                      maxLength: 52
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a name of lowercase letters, digits and '-', such as demo or demo-2
+                        rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                    maxItems: 4
+                    type: array
+                    description: Where to look for labelSelectors; the fault's own by default. To name
+                      another namespace you need the right to create this kind of fault there.
+                  wholeSystem:
+                    type: boolean
+                    description: If true, labelSelectors only find the system, and all its members are
+                      candidates, as with `system`. For faults on the links between pods with different
+                      labels.
+                type: object
+                x-kubernetes-validations:
+                - message: 'write either system: {kind: RaftCluster, name: NAME} or labelSelectors, one
+                    of the two'
+                  rule: has(self.system) != has(self.labelSelectors)
+                - message: 'namespaces are where labelSelectors look, and a system is in the fault''s
+                    own: write labelSelectors, or leave namespaces out'
+                  rule: '!has(self.namespaces) || has(self.labelSelectors)'
+              target:
+                description: The nodes of these members of the selected system, such as its leader.
+                properties:
+                  role:
+                    enum:
+                    - leader
+                    - follower
+                    - followers
+                    - any
+                    - proposer
+                    - acceptor
+                    - learner
+                    - holder
+                    - clients
+                    - server
+                    - guard
+                    - orders
+                    - inventory
+                    - payments
+                    - shipping
+                    - coordinator
+                    - projector
+                    - broker
+                    - orders-db
+                    - inventory-db
+                    - payments-db
+                    - shipping-db
+                    type: string
+                    description: 'leader; follower: one of the followers, chosen by the seed; followers:
+                      all of them; any: one member, chosen by the seed. The other roles are those of some
+                      systems, and mean all who have them. Resolved when the fault begins.'
+                  part:
+                    maxLength: 63
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a part's name, such as redlock
+                      rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
+                    description: 'For role: only members that belong to this part of the system, such
+                      as one of several locks.'
+                  members:
+                    items:
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: 'write a member''s name: the system''s name, ''-'' and an index, such
+                          as demo-0'
+                        rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                    maxItems: 9
+                    minItems: 1
+                    type: array
+                    description: Members' names, such as demo-0.
+                  labels:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a label's value, such as demo
+                        rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
+                    maxProperties: 8
+                    minProperties: 1
+                    type: object
+                    description: 'The members whose pods have all of these labels, such as {app: web}.'
+                  hitBy:
+                    maxLength: 16
+                    type: string
+                    description: 'Only in a Scenario''s timeline: the members that an earlier entry hit,
+                      such as timeline.0. For a partition these are the cut-off side, and for a repeated
+                      entry those of its latest round.'
+                  follow:
+                    default: false
+                    description: Follow the role as it moves, or the labels as pods are replaced, instead
+                      of pinning the members at the start.
+                    type: boolean
+                  mode:
+                    enum:
+                    - one
+                    - all
+                    - fixed
+                    - fixed-percent
+                    - random-max-percent
+                    - busiest
+                    type: string
+                    description: 'How many of these members: one, all, fixed (`value` members), fixed-percent
+                      (`value` percent) or random-max-percent (at least one member, at most `value` percent);
+                      the seed chooses which. Or busiest: the one with the most traffic when the fault
+                      begins.'
+                  value:
+                    maxLength: 3
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a number from 1 to 100, such as "2"
+                      rule: self.matches('^([1-9][0-9]?|100)$')
+                    description: The number or percentage for `mode`.
+                  rounding:
+                    enum:
+                    - down
+                    - up
+                    type: string
+                    description: How a percentage in `value` becomes a number of members; down when left
+                      out.
+                type: object
+                x-kubernetes-validations:
+                - message: 'the modes fixed, fixed-percent and random-max-percent need a value, and the
+                    others take none: write for example mode: fixed with value: "2"'
+                  rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all', 'busiest']))
+                - message: 'rounding belongs to the modes fixed-percent and random-max-percent: write
+                    one of those, or leave it out'
+                  rule: '!has(self.rounding) || (has(self.mode) && self.mode in [''fixed-percent'', ''random-max-percent''])'
+                - message: 'hitBy names an entry of a Scenario''s timeline, and this fault stands alone:
+                    write members, role or labels'
+                  rule: '!has(self.hitBy)'
+                - message: 'write either role: leader (or follower, followers, any) or members: [NAME,
+                    ...], one of the two; or labels: {app: web}'
+                  rule: has(self.hitBy) || has(self.labels) || has(self.role) != has(self.members)
+                - message: 'labels choose the members: leave role and members out, and write mode: one
+                    for one of them'
+                  rule: '!has(self.labels) || !(has(self.role) || has(self.members))'
+                - message: 'part narrows a role: write role: any (or another one) with it, or leave part
+                    out'
+                  rule: '!has(self.part) || has(self.role)'
+                - message: 'follow: true needs a role that can move, or labels: write role: leader, or
+                    leave follow out'
+                  rule: '!self.follow || !has(self.members)'
+              sharedWith:
+                description: Only the nodes that also run one of these members of the selected system.
+                properties:
+                  role:
+                    enum:
+                    - leader
+                    - follower
+                    - followers
+                    - any
+                    - proposer
+                    - acceptor
+                    - learner
+                    - holder
+                    - clients
+                    - server
+                    - guard
+                    - orders
+                    - inventory
+                    - payments
+                    - shipping
+                    - coordinator
+                    - projector
+                    - broker
+                    - orders-db
+                    - inventory-db
+                    - payments-db
+                    - shipping-db
+                    type: string
+                    description: 'leader; follower: one of the followers, chosen by the seed; followers:
+                      all of them; any: one member, chosen by the seed. The other roles are those of some
+                      systems, and mean all who have them. Resolved when the fault begins.'
+                  part:
+                    maxLength: 63
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a part's name, such as redlock
+                      rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
+                    description: 'For role: only members that belong to this part of the system, such
+                      as one of several locks.'
+                  members:
+                    items:
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: 'write a member''s name: the system''s name, ''-'' and an index, such
+                          as demo-0'
+                        rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                    maxItems: 9
+                    minItems: 1
+                    type: array
+                    description: Members' names, such as demo-0.
+                  labels:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a label's value, such as demo
+                        rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
+                    maxProperties: 8
+                    minProperties: 1
+                    type: object
+                    description: 'The members whose pods have all of these labels, such as {app: web}.'
+                  hitBy:
+                    maxLength: 16
+                    type: string
+                    description: 'Only in a Scenario''s timeline: the members that an earlier entry hit,
+                      such as timeline.0. For a partition these are the cut-off side, and for a repeated
+                      entry those of its latest round.'
+                  follow:
+                    default: false
+                    description: Follow the role as it moves, or the labels as pods are replaced, instead
+                      of pinning the members at the start.
+                    type: boolean
+                  mode:
+                    enum:
+                    - one
+                    - all
+                    - fixed
+                    - fixed-percent
+                    - random-max-percent
+                    - busiest
+                    type: string
+                    description: 'How many of these members: one, all, fixed (`value` members), fixed-percent
+                      (`value` percent) or random-max-percent (at least one member, at most `value` percent);
+                      the seed chooses which. Or busiest: the one with the most traffic when the fault
+                      begins.'
+                  value:
+                    maxLength: 3
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a number from 1 to 100, such as "2"
+                      rule: self.matches('^([1-9][0-9]?|100)$')
+                    description: The number or percentage for `mode`.
+                  rounding:
+                    enum:
+                    - down
+                    - up
+                    type: string
+                    description: How a percentage in `value` becomes a number of members; down when left
+                      out.
+                type: object
+                x-kubernetes-validations:
+                - message: 'the modes fixed, fixed-percent and random-max-percent need a value, and the
+                    others take none: write for example mode: fixed with value: "2"'
+                  rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all', 'busiest']))
+                - message: 'rounding belongs to the modes fixed-percent and random-max-percent: write
+                    one of those, or leave it out'
+                  rule: '!has(self.rounding) || (has(self.mode) && self.mode in [''fixed-percent'', ''random-max-percent''])'
+                - message: 'hitBy names an entry of a Scenario''s timeline, and this fault stands alone:
+                    write members, role or labels'
+                  rule: '!has(self.hitBy)'
+                - message: 'write either role: leader (or follower, followers, any) or members: [NAME,
+                    ...], one of the two; or labels: {app: web}'
+                  rule: has(self.hitBy) || has(self.labels) || has(self.role) != has(self.members)
+                - message: 'labels choose the members: leave role and members out, and write mode: one
+                    for one of them'
+                  rule: '!has(self.labels) || !(has(self.role) || has(self.members))'
+                - message: 'part narrows a role: write role: any (or another one) with it, or leave part
+                    out'
+                  rule: '!has(self.part) || has(self.role)'
+                - message: 'follow: true needs a role that can move, or labels: write role: leader, or
+                    leave follow out'
+                  rule: '!self.follow || !has(self.members)'
+              topologyKey:
+                maxLength: 317
+                minLength: 1
+                type: string
+                description: A label of nodes, such as topology.kubernetes.io/zone. The fault also hits
+                  every node on which it has the same value as on a chosen one.
+              duration:
+                description: How long the fault lasts; more than 0s and at most 1h.
+                maxLength: 16
+                type: string
+                x-kubernetes-validations:
+                - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                  rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+              mode:
+                enum:
+                - one
+                - all
+                - fixed
+                - fixed-percent
+                - random-max-percent
+                - busiest
+                type: string
+                description: 'How many of the target''s members (without a target, of all selected members):
+                  one, all, fixed (`value` members), fixed-percent (`value` percent) or random-max-percent
+                  (at least one member, at most `value` percent); the seed chooses which. Or busiest:
+                  the one with the most traffic when the fault begins.'
+              value:
+                maxLength: 3
+                type: string
+                x-kubernetes-validations:
+                - message: write a number from 1 to 100, such as "2"
+                  rule: self.matches('^([1-9][0-9]?|100)$')
+                description: The number or percentage for `mode`.
+              rounding:
+                enum:
+                - down
+                - up
+                type: string
+                description: How a percentage in `value` becomes a number of members; down when left out.
+              schedule:
+                maxLength: 128
+                minLength: 1
+                type: string
+                description: 'When rounds begin: a cron expression in UTC, @hourly, @daily, @weekly, @monthly,
+                  @yearly or @every DURATION. Times that fall into a round are skipped. Endless without
+                  `repeat`.'
+              repeat:
+                description: Several rounds of the same fault. Each chooses its targets again.
+                properties:
+                  times:
+                    description: The number of rounds in all.
+                    maximum: 1000
+                    minimum: 1
+                    type: integer
+                    format: int64
+                  gap:
+                    default: 0s
+                    description: The least time from one round's heal to the next round.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                      rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                required:
+                - times
+                type: object
+              paused:
+                default: false
+                description: The only field that can be changed. While true the fault is lifted and no
+                  round begins; the time of a round that has begun keeps running.
+                type: boolean
+              maxAffected:
+                maximum: 250
+                minimum: 1
+                type: integer
+                description: Refuse to begin if more members than this would be affected.
+                format: int64
+              dryRun:
+                default: false
+                description: Only report in the status what would be done.
+                type: boolean
+              seed:
+                maximum: 9007199254740991
+                minimum: 0
+                type: integer
+                description: Chooses where several members fit; random when left out.
+                format: int64
+            required:
+            - action
+            - duration
+            type: object
+            x-kubernetes-validations:
+            - message: 'duration must be more than 0s and at most 1h: write for example duration: 10s'
+              rule: '!self.duration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || (duration(self.duration)
+                > duration(''0s'') && duration(self.duration) <= duration(''1h''))'
+            - message: 'the modes fixed, fixed-percent and random-max-percent need a value, and the others
+                take none: write for example mode: fixed with value: "2"'
+              rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all', 'busiest']))
+            - message: 'rounding belongs to the modes fixed-percent and random-max-percent: write one
+                of those, or leave it out'
+              rule: '!has(self.rounding) || (has(self.mode) && self.mode in [''fixed-percent'', ''random-max-percent''])'
+            - message: 'write one of nodes: [NAME], nodeLabels: {KEY: VALUE} or target: {role: leader}'
+              rule: '[has(self.nodes), has(self.nodeLabels), has(self.target)].exists_one(given, given)'
+            - message: 'mode counts nodes here: write target: {role: any, mode: busiest} for the busiest
+                member''s node'
+              rule: '!has(self.mode) || self.mode != ''busiest'''
+            - message: 'the nodes are chosen once: leave follow out, and write repeat to choose again'
+              rule: '!(has(self.target) && self.target.follow) && !(has(self.sharedWith) && self.sharedWith.follow)'
+          status:
+            description: The chosen nodes, their pods and the fault's progress.
+            properties:
+              conditions:
+                default: []
+                description: The observed state, one entry for each type.
+                items:
+                  description: One aspect of the observed state, as Kubernetes' API conventions have it.
+                  properties:
+                    type:
+                      description: The aspect, such as Ready.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    status:
+                      description: Whether it holds.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    reason:
+                      description: A machine-readable reason in CamelCase.
+                      maxLength: 128
+                      type: string
+                    message:
+                      default: ''
+                      description: A human-readable message.
+                      maxLength: 2048
+                      type: string
+                    observedGeneration:
+                      minimum: 0
+                      type: integer
+                      description: The metadata.generation that this applies to.
+                      format: int64
+                    lastTransitionTime:
+                      default: ''
+                      description: When status last changed; RFC 3339.
+                      maxLength: 40
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: map
+                x-kubernetes-list-map-keys:
+                - type
+              observedGeneration:
+                minimum: 0
+                type: integer
+                description: The metadata.generation that this status was computed from.
+                format: int64
+              nodes:
+                default: []
+                description: The chosen nodes.
+                items:
+                  description: A chosen node, and what Kubernetes made of its loss.
+                  properties:
+                    name:
+                      description: The node's name.
+                      maxLength: 253
+                      type: string
+                    zone:
+                      maxLength: 63
+                      type: string
+                      description: Its zone, if it has one.
+                    notReadyAt:
+                      maxLength: 40
+                      type: string
+                      description: When Kubernetes saw it turn NotReady.
+                    readyAt:
+                      maxLength: 40
+                      type: string
+                      description: When Kubernetes saw it turn Ready again.
+                  required:
+                  - name
+                  type: object
+                maxItems: 32
+                type: array
+              targets:
+                default: []
+                description: The selected system's members on those nodes.
+                items:
+                  maxLength: 63
+                  type: string
+                maxItems: 250
+                type: array
+              pods:
+                default: []
+                description: The pods that it hits, of every namespace.
+                items:
+                  description: A pod on a chosen node, other than a system pod.
+                  properties:
+                    namespace:
+                      description: The pod's namespace.
+                      maxLength: 63
+                      type: string
+                    name:
+                      description: The pod's name.
+                      maxLength: 253
+                      type: string
+                    uid:
+                      description: Its UID; a successor may have the same name.
+                      maxLength: 64
+                      type: string
+                    node:
+                      description: The name of its node.
+                      maxLength: 253
+                      type: string
+                    containers:
+                      default: []
+                      description: 'For powerOff: the IDs of the containers that die.'
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 32
+                      type: array
+                  required:
+                  - namespace
+                  - name
+                  - uid
+                  - node
+                  type: object
+                maxItems: 1024
+                type: array
+              namespace:
+                maxLength: 63
+                type: string
+                description: Where the members and load pods are.
+              leaderAtInjection:
+                maxLength: 63
+                type: string
+                description: The member that led when the targets were chosen.
+              does:
+                maxLength: 1024
+                type: string
+                description: Its effect and targets, in words.
+              seed:
+                type: integer
+                description: The seed that was used to choose members.
+                format: int64
+              byTraffic:
+                items:
+                  maxLength: 63
+                  type: string
+                maxItems: 264
+                type: array
+                description: 'For mode: busiest: the members that carried traffic when the fault began,
+                  the busiest first.'
+              state:
+                enum:
+                - Waiting
+                - Refused
+                - DryRun
+                - Injecting
+                - Failed
+                - Active
+                - Healed
+                - Paused
+                - Scheduled
+                type: string
+                description: The conditions, summed up in one word.
+              reason:
+                maxLength: 128
+                type: string
+                description: Why it is waiting or was refused, or what went wrong.
+              beganAt:
+                maxLength: 40
+                type: string
+                description: The earliest moment at which it can have acted on any pod.
+              onsets:
+                default: []
+                description: When it began on each pod.
+                items:
+                  description: When the fault began on one pod.
+                  properties:
+                    name:
+                      description: The pod's name.
+                      maxLength: 63
+                      type: string
+                    beganAt:
+                      description: The earliest moment at which the fault can have acted on this pod.
+                      maxLength: 40
+                      type: string
+                    successor:
+                      maxLength: 63
+                      type: string
+                      description: The pod that replaces this pod, if the fault affects both until this
+                        pod is gone.
+                  required:
+                  - name
+                  - beganAt
+                  type: object
+                maxItems: 264
+                type: array
+              vouchedUntil:
+                maxLength: 40
+                type: string
+                description: 'The nodes have confirmed a lease until then. If that time has passed, the
+                  fault may have ended by itself, whatever the conditions say: the operator or an agent
+                  is away.'
+              restarts:
+                default: []
+                description: Pods with containers that were restarted under the fault and that no fault
+                  killed.
+                items:
+                  description: How often containers of one pod were restarted.
+                  properties:
+                    name:
+                      description: The pod's name.
+                      maxLength: 63
+                      type: string
+                    count:
+                      description: The number of restarts.
+                      type: integer
+                      format: int64
+                  required:
+                  - name
+                  - count
+                  type: object
+                maxItems: 264
+                type: array
+              containers:
+                default: []
+                description: The containers watched for restarts.
+                items:
+                  description: A container as the operator last saw it.
+                  properties:
+                    pod:
+                      description: The pod's name.
+                      maxLength: 63
+                      type: string
+                    name:
+                      description: The container's name.
+                      maxLength: 63
+                      type: string
+                    id:
+                      description: The container's ID.
+                      maxLength: 253
+                      type: string
+                    restartCount:
+                      description: Its restarts so far.
+                      type: integer
+                      format: int64
+                  required:
+                  - pod
+                  - name
+                  - id
+                  - restartCount
+                  type: object
+                maxItems: 264
+                type: array
+              services:
+                default: []
+                description: 'For faults on links: the Services through which the affected pods are reached.'
+                items:
+                  description: A Service with a cluster IP in front of affected pods.
+                  properties:
+                    name:
+                      description: The Service's name.
+                      maxLength: 63
+                      type: string
+                    addresses:
+                      description: Its cluster IPs.
+                      items:
+                        maxLength: 45
+                        type: string
+                      maxItems: 2
+                      type: array
+                    port:
+                      type: integer
+                      description: Its first TCP port, to which probes connect.
+                      format: int64
+                    pods:
+                      description: All pods that it selects.
+                      items:
+                        maxLength: 63
+                        type: string
+                      maxItems: 264
+                      type: array
+                  required:
+                  - name
+                  - addresses
+                  - pods
+                  type: object
+                maxItems: 32
+                type: array
+              injectedAt:
+                maxLength: 40
+                type: string
+                description: All nodes have applied it.
+              observedAt:
+                maxLength: 40
+                type: string
+                description: Its effect was measured.
+              healsAt:
+                maxLength: 40
+                type: string
+                description: When the fault will end.
+              healedAt:
+                maxLength: 40
+                type: string
+                description: All nodes have removed it.
+              healVerifiedAt:
+                maxLength: 40
+                type: string
+                description: Measurements confirmed the heal.
+              gaps:
+                default: []
+                description: The latest gaps.
+                items:
+                  description: 'A period in which the fault was lifted on purpose: it was paused, or it
+                    flaps.'
+                  properties:
+                    number:
+                      description: Counts from 1.
+                      type: integer
+                      format: int64
+                    startedAt:
+                      description: When the fault was lifted.
+                      maxLength: 40
+                      type: string
+                    endedAt:
+                      maxLength: 40
+                      type: string
+                      description: When it acted again.
+                  required:
+                  - number
+                  - startedAt
+                  type: object
+                maxItems: 256
+                type: array
+              round:
+                type: integer
+                description: 'With schedule or repeat: the round, from 1.'
+                format: int64
+              roundStartedAt:
+                maxLength: 40
+                type: string
+                description: When the current round began.
+              nextAt:
+                maxLength: 40
+                type: string
+                description: When the next round begins.
+              rounds:
+                default: []
+                description: The latest rounds before this one.
+                items:
+                  description: A finished round of a repeated fault.
+                  properties:
+                    round:
+                      description: Counts from 1.
+                      type: integer
+                      format: int64
+                    does:
+                      maxLength: 1024
+                      type: string
+                      description: Its effect and targets, in words.
+                    reason:
+                      maxLength: 128
+                      type: string
+                      description: What went wrong, if anything.
+                    measured:
+                      maxLength: 1024
+                      type: string
+                      description: The effect as measured.
+                    injectedAt:
+                      maxLength: 40
+                      type: string
+                      description: All nodes had applied it.
+                    observedAt:
+                      maxLength: 40
+                      type: string
+                      description: Its effect was measured.
+                    healedAt:
+                      maxLength: 40
+                      type: string
+                      description: All nodes had removed it.
+                    healVerifiedAt:
+                      maxLength: 40
+                      type: string
+                      description: Measurements confirmed the heal.
+                  required:
+                  - round
+                  type: object
+                maxItems: 10
+                type: array
+              measured:
+                maxLength: 1024
+                type: string
+                description: The effect as measured over its whole time.
+              message:
+                maxLength: 1024
+                type: string
+                description: More about its state or `reason`, in words.
+            type: object
+        required:
+        - spec
+        x-kubernetes-validations:
+        - rule: has(self.spec.selector) || !(has(self.spec.target) || has(self.spec.sharedWith))
+          message: 'target and sharedWith name members of a system: write spec.selector: {system: {kind:
+            RaftCluster, name: NAME}}'
+        - rule: 'self.spec == oldSelf.spec ? true : (has(self.spec.selector) ? has(oldSelf.spec.selector)
+            && self.spec.selector == oldSelf.spec.selector : !has(oldSelf.spec.selector)) && (has(self.spec.duration)
+            ? has(oldSelf.spec.duration) && self.spec.duration == oldSelf.spec.duration : !has(oldSelf.spec.duration))
+            && (has(self.spec.mode) ? has(oldSelf.spec.mode) && self.spec.mode == oldSelf.spec.mode :
+            !has(oldSelf.spec.mode)) && (has(self.spec.value) ? has(oldSelf.spec.value) && self.spec.value
+            == oldSelf.spec.value : !has(oldSelf.spec.value)) && (has(self.spec.rounding) ? has(oldSelf.spec.rounding)
+            && self.spec.rounding == oldSelf.spec.rounding : !has(oldSelf.spec.rounding)) && (has(self.spec.schedule)
+            ? has(oldSelf.spec.schedule) && self.spec.schedule == oldSelf.spec.schedule : !has(oldSelf.spec.schedule))
+            && (has(self.spec.repeat) ? has(oldSelf.spec.repeat) && self.spec.repeat == oldSelf.spec.repeat
+            : !has(oldSelf.spec.repeat)) && (has(self.spec.maxAffected) ? has(oldSelf.spec.maxAffected)
+            && self.spec.maxAffected == oldSelf.spec.maxAffected : !has(oldSelf.spec.maxAffected)) &&
+            (has(self.spec.dryRun) ? has(oldSelf.spec.dryRun) && self.spec.dryRun == oldSelf.spec.dryRun
+            : !has(oldSelf.spec.dryRun)) && (has(self.spec.seed) ? has(oldSelf.spec.seed) && self.spec.seed
+            == oldSelf.spec.seed : !has(oldSelf.spec.seed)) && (has(self.spec.action) ? has(oldSelf.spec.action)
+            && self.spec.action == oldSelf.spec.action : !has(oldSelf.spec.action)) && (has(self.spec.nodes)
+            ? has(oldSelf.spec.nodes) && self.spec.nodes == oldSelf.spec.nodes : !has(oldSelf.spec.nodes))
+            && (has(self.spec.nodeLabels) ? has(oldSelf.spec.nodeLabels) && self.spec.nodeLabels == oldSelf.spec.nodeLabels
+            : !has(oldSelf.spec.nodeLabels)) && (has(self.spec.target) ? has(oldSelf.spec.target) && self.spec.target
+            == oldSelf.spec.target : !has(oldSelf.spec.target)) && (has(self.spec.sharedWith) ? has(oldSelf.spec.sharedWith)
+            && self.spec.sharedWith == oldSelf.spec.sharedWith : !has(oldSelf.spec.sharedWith)) && (has(self.spec.topologyKey)
+            ? has(oldSelf.spec.topologyKey) && self.spec.topologyKey == oldSelf.spec.topologyKey : !has(oldSelf.spec.topologyKey))'
+          message: 'except for paused, a fault cannot be changed once it exists: delete it (which heals
+            it) and create another'
+    subresources:
+      status: {}
+    additionalPrinterColumns:
+    - name: Action
+      type: string
+      jsonPath: .spec.action
+    - name: Effect
+      type: string
+      jsonPath: .status.does
+      description: Its effect and targets.
+    - name: Injected
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Injected")].status
+    - name: Healed
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Healed")].status
+    - name: State
+      type: string
+      jsonPath: .status.state
+    - name: Reason
+      type: string
+      jsonPath: .status.reason
+      description: Why it is waiting, was refused or went wrong.
+    - name: Vouched-Until
+      type: string
+      jsonPath: .status.vouchedUntil
+      description: After this time the row is out of date.
+    - name: Duration
+      type: string
+      jsonPath: .spec.duration
+      priority: 1
+    - name: Round
+      type: integer
+      jsonPath: .status.round
+      priority: 1
+    - name: Next
+      type: string
+      jsonPath: .status.nextAt
+      priority: 1
+    - name: Message
+      type: string
+      jsonPath: .status.message
+      priority: 1
+    - name: Age
+      type: date
+      jsonPath: .metadata.creationTimestamp

@@ -1,0 +1,37 @@
+"""NodeFault: whole nodes are cut off, powered off or drained."""
+
+from typing import Final
+
+from faultlab_operator.faults.contract import Admission, FaultKind, Verb
+from faultlab_operator.faults.node import consent, selection
+from faultlab_operator.faults.node.resource import NodeFault
+from faultlab_operator.faults.roles import get_targets
+
+_VERBS: Final = {
+    "isolate": Verb("isolate", "isolates", "isolated"),
+    "powerOff": Verb("power off", "powers off", "powered off"),
+    "drain": Verb("drain", "drains", "drained"),
+}
+
+
+def _list_killed_containers(fault: NodeFault) -> frozenset[str]:
+    """Returns the IDs of the containers that die with their nodes."""
+    return frozenset().union(*(pod.containers for pod in fault.status.pods))
+
+
+FAULT: Final[FaultKind[NodeFault]] = FaultKind(
+    resource=NodeFault,
+    verb=Verb("hit", "hits", "hit"),
+    verb_for=lambda fault: _VERBS[fault.spec.action],
+    needs="",
+    admission=Admission("faultlab-node-faults", "faultlab.dev/node-faults"),
+    check_consent=consent.check_consent,
+    choose=selection.choose,
+    look_up=selection.find_pods,
+    touches=get_targets,
+    obstacles=consent.OBSTACLES | selection.OBSTACLES,
+    makes=lambda fault: _VERBS[fault.spec.action].done,
+    kills=_list_killed_containers,
+    # A kubelet whose connections were cut takes most of a minute to report again.
+    heal_wait_s=120.0,
+)
