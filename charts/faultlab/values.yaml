@@ -36,6 +36,11 @@ admissionPolicy:
   # hand; without the policy its namespace has to consent with the label faultlab.dev/pod-faults=enabled.
   enabled: true
 
+nodeFaults:
+  # -- Whether a NodeFault may isolate, power off or drain the nodes that have the label faultlab.dev/chaos=enabled.
+  # It needs an operator that serves all namespaces.
+  enabled: false
+
 operator:
   # -- Namespaces whose custom resources the operator serves; empty means all. Where named, its rights to write end
   # at these namespaces (Roles instead of one ClusterRole).

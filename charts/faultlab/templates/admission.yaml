@@ -193,4 +193,47 @@ metadata:
 spec:
   policyName: faultlab-only-restarts
   validationActions: [Deny]
+{{- if (.Values.nodeFaults).enabled }}
+---
+# A NodeFault hits the pods of every namespace on a node. Whoever may patch nodes can already taint them all away.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: faultlab-node-faults
+  labels:
+    {{- include "faultlab.labels" (list . "faultlab-operator") | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [faultlab.dev]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE]
+        resources: [nodefaults, nodefaults/status, scenarios, scenarios/status]
+  matchConditions:
+    - name: not-the-operator
+      expression: request.userInfo.username != 'system:serviceaccount:{{ .Release.Namespace }}:faultlab-operator'
+    - name: not-the-garbage-collector
+      expression: >-
+        !(request.userInfo.username in
+        ['system:serviceaccount:kube-system:generic-garbage-collector', 'system:kube-controller-manager'])
+    - name: has-a-node-fault
+      expression: >-
+        request.kind.kind != 'Scenario'
+        || dyn(object).spec.?timeline.orValue([]).exists(e, e.?fault.?kind.orValue('') == 'NodeFault')
+  validations:
+    - expression: authorizer.group('').resource('nodes').check('patch').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not patch nodes, so a NodeFault may not hit them either'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: faultlab-node-faults
+  labels:
+    {{- include "faultlab.labels" (list . "faultlab-operator") | nindent 4 }}
+spec:
+  policyName: faultlab-node-faults
+  validationActions: [Deny]
+{{- end }}
 {{- end }}

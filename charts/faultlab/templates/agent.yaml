@@ -58,6 +58,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            {{- if (.Values.nodeFaults).enabled }}
+            - name: FAULTLAB_NODE_FAULTS
+              value: "true"
+            {{- end }}
           ports:
             - name: http
               containerPort: 7010

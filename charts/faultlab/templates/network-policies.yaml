@@ -34,6 +34,10 @@ spec:
         - {protocol: TCP, port: {{ . }}}
         {{- end }}
         - {protocol: TCP, port: 7010}
+        {{- if (.Values.nodeFaults).enabled }}
+        # A NodeFault is proven by handshakes with kubelets.
+        - {protocol: TCP, port: 10250}
+        {{- end }}
     - ports:
         - {protocol: UDP, port: 53}
         - {protocol: TCP, port: 53}

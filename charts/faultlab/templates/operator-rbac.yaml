@@ -31,7 +31,7 @@ rules:
   # Whether the cluster checks faults that name other namespaces, and those that remove pods.
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
-    resourceNames: [faultlab-cross-namespace, faultlab-pod-faults]
+    resourceNames: [faultlab-cross-namespace, faultlab-pod-faults{{ if (.Values.nodeFaults).enabled }}, faultlab-node-faults{{ end }}]
     verbs: [get]
   {{- if not .Values.operator.watchNamespaces }}
   {{- include "faultlab.operatorWatches" . | nindent 2 }}

@@ -75,6 +75,10 @@ spec:
               value: {{ include "faultlab.pullPolicy" . }}
             - name: FAULTLAB_NAMESPACES
               value: {{ join "," .Values.operator.watchNamespaces | quote }}
+            {{- if (.Values.nodeFaults).enabled }}
+            - name: FAULTLAB_NODE_FAULTS
+              value: "true"
+            {{- end }}
             - name: FAULTLAB_DATA_DIR
               value: /data
             - name: FAULTLAB_HTTP_PORT

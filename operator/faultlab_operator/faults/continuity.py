@@ -163,6 +163,7 @@ class ContinuityTracker:
         if fault.spec.triggered or not sent:
             return
         first = min(sent.values())
+        fault.status.began_at = format_time(first)  # A fault on nodes may have no pods, and so no onsets.
         # A fault between members affects a pod as soon as any other node has applied its share.
         by_node = sent if FAULTS[fault.kind_name].makes(fault) else {}
         record_onsets(

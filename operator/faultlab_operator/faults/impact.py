@@ -146,7 +146,9 @@ def record_onsets(status: FaultStatus, times: Mapping[str, str]) -> None:
         Onset(name=name, began_at=began_at) for name, began_at in sorted(times.items()) if name not in known
     ]
     status.onsets = [*status.onsets, *new][:MAX_TRACKED]
-    status.began_at = min((onset.began_at for onset in status.onsets), key=parse_time, default=None)
+    status.began_at = min(
+        (onset.began_at for onset in status.onsets), key=parse_time, default=status.began_at
+    )
 
 
 def record_successors(status: FaultStatus, successor_of: Mapping[str, str]) -> None:

@@ -528,7 +528,7 @@ class FaultReconciler:
         """
         does = FAULTS[fault.kind_name].describe(fault)
         message = f"{fault.kind_name} {write.namespace}/{write.name} {does} (duration {fault.spec.lasts})"
-        for pod in list_affected_pods(fault, self._services.cache):
+        for pod in fault.status.hit_pods or list_affected_pods(fault, self._services.cache):
             if (hit := (fault.id, pod["metadata"].get("uid", ""))) not in self._announced:
                 self._announced.add(hit)
                 write.post(pod, "FaultInjected", message, warning=True)
@@ -712,7 +712,7 @@ def _describe_problems(fault: str, nodes: list[NodeLease], late: list[NodeLease]
     problems += filter(None, (lease.describe_refusal(fault) for lease in nodes))
     for lease in nodes:
         problems += [
-            f"pod {pod}: {why}"
+            f"pod {pod}: {why}" if pod else f"node {lease.node}: {why}"
             for (owner, pod), why in sorted(lease.applied.items())
             if owner == fault and why
         ]

@@ -373,6 +373,11 @@ class FaultStatus(_OrderedModel, Status):
         return ()
 
     @property
+    def hit_pods(self) -> list[dict[str, Any]]:
+        """References to all pods that the fault hits, if it also hits pods that are no members."""
+        return []
+
+    @property
     def lifted(self) -> bool:
         """Whether the fault is currently lifted, because it is paused or flaps."""
         return bool(self.gaps) and self.gaps[-1].ended_at is None

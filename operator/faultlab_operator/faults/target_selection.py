@@ -94,7 +94,7 @@ async def choose(
         await kind.look_up(services, agents, chosen, scope)
     if (api := kind.get_api(fault)) is not None:
         await api.prepare(services.kube, chosen)
-        _record_description(chosen)
+    _record_description(chosen)
     await record_services(services, status, scope)
     return status
 

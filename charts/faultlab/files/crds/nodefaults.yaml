@@ -566,6 +566,36 @@ spec:
                       maxLength: 40
                       type: string
                       description: When Kubernetes saw it turn Ready again.
+                    podAddresses:
+                      default: []
+                      description: Those of all its pods, which still reach it.
+                      items:
+                        maxLength: 45
+                        type: string
+                      maxItems: 1024
+                      type: array
+                    probed:
+                      default: []
+                      description: 'The addresses that answered before the fault: its own, and then those
+                        of some pods.'
+                      items:
+                        maxLength: 45
+                        type: string
+                      maxItems: 4
+                      type: array
+                    port:
+                      default: 0
+                      description: Its kubelet's port, to which probes connect.
+                      type: integer
+                      format: int64
+                    series:
+                      maxLength: 63
+                      type: string
+                      description: Identifies the pause of its kubelet.
+                    lapsed:
+                      default: false
+                      description: Whether its kubelet may have run during a powerOff.
+                      type: boolean
                   required:
                   - name
                   type: object
@@ -607,7 +637,7 @@ spec:
                       items:
                         maxLength: 253
                         type: string
-                      maxItems: 32
+                      maxItems: 64
                       type: array
                   required:
                   - namespace

@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from faultlab_operator.faults.contract import Admission, FaultKind, Verb
-from faultlab_operator.faults.node import consent, selection
+from faultlab_operator.faults.contract import Admission, FaultKind, Variant, Verb
+from faultlab_operator.faults.node import consent, cut, selection
 from faultlab_operator.faults.node.resource import NodeFault
 from faultlab_operator.faults.roles import get_targets
 
@@ -14,6 +14,15 @@ _VERBS: Final = {
 }
 
 
+def _choose_verb(fault: NodeFault) -> Verb:
+    """Returns the words for the fault's action. Those of a dry run also name every pod."""
+    verb = _VERBS[fault.spec.action]
+    if not fault.spec.dry_run:
+        return verb
+    pods = ", ".join(f"{pod.namespace}/{pod.name}" for pod in fault.status.pods)
+    return verb._replace(manner=f"and hit the pods {pods}" if pods else "and hit only system pods")
+
+
 def _list_killed_containers(fault: NodeFault) -> frozenset[str]:
     """Returns the IDs of the containers that die with their nodes."""
     return frozenset().union(*(pod.containers for pod in fault.status.pods))
@@ -22,13 +31,20 @@ def _list_killed_containers(fault: NodeFault) -> frozenset[str]:
 FAULT: Final[FaultKind[NodeFault]] = FaultKind(
     resource=NodeFault,
     verb=Verb("hit", "hits", "hit"),
-    verb_for=lambda fault: _VERBS[fault.spec.action],
+    verb_for=_choose_verb,
     needs="",
+    variants=(
+        Variant("action: isolate", ("nftables",), lambda fault: fault.spec.action == "isolate"),
+        Variant("action: powerOff", ("nftables", "ptrace"), lambda fault: fault.spec.action == "powerOff"),
+    ),
     admission=Admission("faultlab-node-faults", "faultlab.dev/node-faults"),
     check_consent=consent.check_consent,
     choose=selection.choose,
     look_up=selection.find_pods,
     touches=get_targets,
+    injections=cut.build_injections,
+    prove=cut.prove,
+    measure=cut.measure,
     obstacles=consent.OBSTACLES | selection.OBSTACLES,
     makes=lambda fault: _VERBS[fault.spec.action].done,
     kills=_list_killed_containers,

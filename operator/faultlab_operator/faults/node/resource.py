@@ -1,6 +1,6 @@
 """NodeFault: whole nodes are cut off, powered off or drained."""
 
-from typing import Annotated, ClassVar, Final, Literal
+from typing import Annotated, Any, ClassVar, Final, Literal
 
 from pydantic import Field
 
@@ -10,6 +10,7 @@ from faultlab_operator.faults.resource import (
     CHOSEN,
     FaultResource,
     FaultSpec,
+    Interruption,
     Side,
     TargetedStatus,
 )
@@ -19,11 +20,15 @@ from faultlab_operator.resources.base import Column, Model, Rule, StatusName, Ti
 MAX_NODES: Final = 32
 MAX_PODS: Final = 1024
 """The maximum number of pods that one fault hits, on all its nodes together."""
+MAX_PROBED: Final = 4
+"""The maximum number of a node's addresses that are probed: its own, and those of some pods."""
+MAX_CONTAINERS: Final = 64
 
 NodeName = Annotated[
     str, pattern_field("^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$", "write a name that `kubectl get nodes` shows", 253)
 ]
 Name = Annotated[str, Field(max_length=253)]
+Address = Annotated[str, Field(max_length=45)]
 
 
 class NodeFaultSpec(FaultSpec):
@@ -100,6 +105,17 @@ class HitNode(Model):
     zone: StatusName | None = Field(default=None, description="Its zone, if it has one.")
     not_ready_at: Time | None = Field(default=None, description="When Kubernetes saw it turn NotReady.")
     ready_at: Time | None = Field(default=None, description="When Kubernetes saw it turn Ready again.")
+    pod_addresses: list[Address] = Field(
+        default_factory=list, max_length=MAX_PODS, description="Those of all its pods, which still reach it."
+    )
+    probed: list[Address] = Field(
+        default_factory=list,
+        max_length=MAX_PROBED,
+        description="The addresses that answered before the fault: its own, and then those of some pods.",
+    )
+    port: int = Field(default=0, description="Its kubelet's port, to which probes connect.")
+    series: StatusName | None = Field(default=None, description="Identifies the pause of its kubelet.")
+    lapsed: bool = Field(default=False, description="Whether its kubelet may have run during a powerOff.")
 
 
 class HitPod(Model):
@@ -110,7 +126,9 @@ class HitPod(Model):
     uid: str = Field(max_length=64, description="Its UID; a successor may have the same name.")
     node: Name = Field(description="The name of its node.")
     containers: list[Name] = Field(
-        default_factory=list, max_length=32, description="For powerOff: the IDs of the containers that die."
+        default_factory=list,
+        max_length=MAX_CONTAINERS,
+        description="For powerOff: the IDs of the containers that die.",
     )
 
 
@@ -131,6 +149,18 @@ class NodeFaultStatus(TargetedStatus):
     def node_names(self) -> tuple[str, ...]:
         """The names of the chosen nodes."""
         return tuple(node.name for node in self.nodes)
+
+    @property
+    def hit_pods(self) -> list[dict[str, Any]]:
+        """References to all pods that the fault hits."""
+        return [
+            {
+                "apiVersion": "v1",
+                "kind": "Pod",
+                "metadata": pod.model_dump(include={"namespace", "name", "uid"}),
+            }
+            for pod in self.pods
+        ]
 
     @property
     def shown(self) -> str:
@@ -160,3 +190,14 @@ class NodeFault(FaultResource):
 
     spec: NodeFaultSpec
     status: NodeFaultStatus = Field(default_factory=NodeFaultStatus)
+
+    @property
+    def interruption(self) -> Interruption | None:
+        """That a powered-off node's kubelet was not paused throughout, if so."""
+        if lapsed := [node.name for node in self.status.nodes if node.lapsed]:
+            return Interruption(
+                "KubeletResumed",
+                f"the kubelet of {join_names(lapsed)} was not paused for a moment, as after a restart of the "
+                "agent, and may have started containers",
+            )
+        return None

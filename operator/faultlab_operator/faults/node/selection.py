@@ -1,5 +1,6 @@
 """Resolves a NodeFault's aim to nodes, and finds the pods on them."""
 
+import asyncio
 import random
 from typing import TYPE_CHECKING, Final
 
@@ -11,7 +12,16 @@ from faultlab_operator.errors import KubeError
 from faultlab_operator.faults.contract import Members, Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.node.consent import check_consent
-from faultlab_operator.faults.node.resource import MAX_NODES, MAX_PODS, HitNode, HitPod, NodeFault
+from faultlab_operator.faults.node.cut import choose_probes
+from faultlab_operator.faults.node.resource import (
+    MAX_CONTAINERS,
+    MAX_NODES,
+    MAX_PODS,
+    HitNode,
+    HitPod,
+    NodeFault,
+)
+from faultlab_operator.faults.pods import get_addresses
 from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import check_member_limit, members_of
 
@@ -19,7 +29,7 @@ if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
     from faultlab_operator.services import Services
 
-OBSTACLES: Final = frozenset({"AlreadyHit", "NoPod", "NodeNotReady"})
+OBSTACLES: Final = frozenset({"AlreadyHit", "NoPod", "NodeNotReady", "ProbesBlocked"})
 
 
 def choose(fault: NodeFault, scope: Scope, others: tuple[NodeFault, ...]) -> None:
@@ -98,24 +108,33 @@ def _find_nodes_of(side: Side, scope: Scope, rng: random.Random) -> set[str]:
     return {scope.pods[name].node for name in members}
 
 
-async def find_pods(services: "Services", _agents: "Agents", fault: NodeFault, _scope: Scope) -> None:
-    """Adds the pods on the chosen nodes to the status, and checks that all of them may be hit.
+async def find_pods(services: "Services", _agents: "Agents", fault: NodeFault, scope: Scope) -> None:
+    """Adds the pods on the chosen nodes to the status, checks that all may be hit, and chooses the probes.
 
     The cache lacks other people's pods, so this asks the API server. It is repeated during the fault, because
     the scheduler still uses a node until it is NotReady. Raises Refusal and NotYet.
     """
     status = fault.status
     found = {pod.uid: pod for pod in status.pods}
-    for node in status.node_names:
-        try:
-            pods = await services.kube.list("Pod", fields=f"spec.nodeName={node}")
-        except KubeError as error:
-            raise NotYet("NodeCannot", f"the pods of node {node} cannot be read: {error}") from error
-        for pod in pods:
+    for node in status.nodes:
+        addresses = set(node.pod_addresses)
+        for pod in await _list_pods(services, node.name):
+            if not pod["spec"].get("hostNetwork"):
+                addresses.update(get_addresses(pod))
             metadata = pod["metadata"]
             is_member = metadata["name"] in status.targets and metadata["namespace"] == fault.target_namespace
-            if is_member or not (has_ended(pod) or is_system_pod(pod)):
-                found.setdefault(metadata["uid"], _describe_pod(fault, pod))
+            if is_system_pod(pod) and not is_member:
+                continue
+            hit = HitPod(
+                namespace=metadata["namespace"], name=metadata["name"], uid=metadata["uid"], node=node.name
+            )
+            hit = found.setdefault(hit.uid, hit)
+            if fault.spec.action == "powerOff":
+                ids = filter(
+                    None, (container.get("containerID") for container in list_container_statuses(pod))
+                )
+                hit.containers = list(dict.fromkeys([*hit.containers, *ids]))[-MAX_CONTAINERS:]
+        node.pod_addresses = sorted(addresses)[:MAX_PODS]
     if len(found) > MAX_PODS:
         raise Refusal(
             "TooManyAffected",
@@ -123,6 +142,17 @@ async def find_pods(services: "Services", _agents: "Agents", fault: NodeFault, _
         )
     status.pods = list(found.values())
     check_consent(services, fault)
+    if fault.spec.action != "drain" and not status.injected_at:
+        await asyncio.gather(*(choose_probes(node, scope) for node in status.nodes))
+
+
+async def _list_pods(services: "Services", node: str) -> list[Object]:
+    """Returns the node's pods that have not ended, of all namespaces. Raises NotYet."""
+    try:
+        pods = await services.kube.list("Pod", fields=f"spec.nodeName={node}")
+    except KubeError as error:
+        raise NotYet("NodeCannot", f"the pods of node {node} cannot be read: {error}") from error
+    return [pod for pod in pods if not has_ended(pod)]
 
 
 def is_system_pod(pod: Object) -> bool:
@@ -132,16 +162,3 @@ def is_system_pod(pod: Object) -> bool:
     owners = {owner["kind"] for owner in pod["metadata"].get("ownerReferences") or ()}
     priority = pod["spec"].get("priorityClassName") or ""
     return bool(owners & {"DaemonSet", "Node"}) or priority.startswith("system-")
-
-
-def _describe_pod(fault: NodeFault, pod: Object) -> HitPod:
-    """Returns the pod's entry in the status."""
-    metadata = pod["metadata"]
-    ids = [found["containerID"] for found in list_container_statuses(pod) if found.get("containerID")]
-    return HitPod(
-        namespace=metadata["namespace"],
-        name=metadata["name"],
-        uid=metadata["uid"],
-        node=pod["spec"]["nodeName"],
-        containers=ids[:32] if fault.spec.action == "powerOff" else [],
-    )
