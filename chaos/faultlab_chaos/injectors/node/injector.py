@@ -4,7 +4,6 @@ Nothing has to undo it. The cut ends in the kernel with its lease, and the pause
 agent. The kubelet then starts the containers again.
 """
 
-import ipaddress
 import os
 import signal
 import time
@@ -17,6 +16,7 @@ from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count
 from faultlab_chaos.contract.wire import WHOLE_NODE, InjectionState, Leftover, NodeInjection
 from faultlab_chaos.errors import ChaosError, KernelRefused, RequestRefused
+from faultlab_chaos.injectors.addresses import explain_protection
 from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_chaos.injectors.node.cut import LEASE_KEY, open_cuts
 from faultlab_chaos.injectors.partition.tables import (
@@ -69,10 +69,9 @@ class NodeInjector:
         check_count(f"pods of {injection.id}", len(injection.killed_pods), MAX_PODS)
         check_count(f"addresses of {injection.id}", len(injection.pod_addresses), MAX_PODS)
         for address in injection.pod_addresses:
-            try:
-                ipaddress.ip_address(address)
-            except ValueError as error:
-                raise RequestRefused(str(error)) from error
+            # The node's own address is harmless here: it is that of a pod in the node's network.
+            if reason := explain_protection(address, is_service=True):
+                raise RequestRefused(reason)
 
     def apply(self, owner: str, injections: Sequence[NodeInjection]) -> list[InjectionState]:
         """Starts or renews the injections, and ends the owner's others. Returns one state for each."""
