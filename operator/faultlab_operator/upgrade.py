@@ -23,6 +23,7 @@ from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.loads.standing import POD_ENDED, POD_GONE, can_restart
 from faultlab_operator.loads.status import advise_rerun
 from faultlab_operator.resources.base import GROUP, VERSION
+from faultlab_operator.resources.system import SURVIVES_NODE_LOSS
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
@@ -65,6 +66,7 @@ async def upgrade_resource(services: Services, key: Key) -> bool:
         return await _upgrade_standing_load(services, key, obj)
     if key.kind in SYSTEMS:
         await _end_rolling_updates(services, key, obj["metadata"]["uid"])
+        await _note_past_readiness(services, key, obj)
     return True
 
 
@@ -77,6 +79,17 @@ async def _end_rolling_updates(services: Services, key: Key, uid: str) -> None:
     for child in services.cache.list("StatefulSet", key.namespace):
         if get_controller_uid(child) == uid and "rollingUpdate" in child["spec"]["updateStrategy"]:
             await services.kube.patch("StatefulSet", key.namespace, child["metadata"]["name"], patch)
+
+
+async def _note_past_readiness(services: Services, key: Key, obj: Object) -> None:
+    """Takes a system from 0.6.0 or before for one that has been Ready, which those releases did not store.
+
+    Its standing loads get new pods at the upgrade, and must come back even if it lacks a member then.
+    """
+    status = get_status(obj)
+    reported = {condition["type"] for condition in status.get("conditions") or ()}
+    if reported and SURVIVES_NODE_LOSS not in reported:
+        await services.kube.patch_status(*key, {**status, "hasBeenReady": True}, uid=obj["metadata"]["uid"])
 
 
 async def _upgrade_standing_load(services: Services, key: Key, obj: Object) -> bool:

@@ -220,7 +220,7 @@ def test_a_raft_cluster_is_applied_waited_for_looked_at_and_deleted(kubectl: Kub
     kubectl("wait", "--for=condition=Ready", "raft/r", "--timeout=20s")
     kubectl("wait", "--for=jsonpath={.status.readyMembers}=3/3", "raft/r", "--timeout=20s")
     header, row = kubectl("get", "raft").splitlines()
-    assert header.split() == ["NAME", "READY", "LEADER", "TERM", "MEMBERS", "AGE"]
+    assert header.split() == ["NAME", "READY", "LEADER", "TERM", "MEMBERS", "AVAILABLE", "AGE"]
     assert row.split()[:2] == ["r", "True"]
     leader = kubectl("get", "raft", "r", "-o", "jsonpath={.status.leader}")
     assert leader in {"r-0", "r-1", "r-2"}

@@ -69,6 +69,8 @@ class Plan(NamedTuple):
     """The size of each member's volume. A table needs up to three times the size of its rows, plus 2Mi."""
     private_settings: Mapping[str, str] = {}
     """The settings that only one role reads, each with that role. A change replaces only its pods."""
+    quorums: Mapping[str, int] = {}
+    """How many members of a role the system needs to serve. It needs one of a role that is not named."""
 
     def role(self, name: str) -> Role:
         """Returns the named role as a `Role`, even if the plan gives only its number of members."""

@@ -6,11 +6,13 @@ from typing import Any, Final
 from faultlab.contract.group import GroupStatus as ReportedStatus
 from faultlab.contract.run import MemberView, find_leader
 from faultlab_operator.children.apply import REAPPLY_S, follow_pods
+from faultlab_operator.children.availability import Needs, Quorum
 from faultlab_operator.children.group import (
     Plan,
     build_group_children,
     build_group_labels,
     build_group_selector,
+    group_members,
     map_members_to_roles,
 )
 from faultlab_operator.children.ownership import get_own_pod, list_own_pods
@@ -95,8 +97,19 @@ class GroupReconciler(BaseReconciler[Group]):
         """Writes the status, and returns the seconds until the next pass, which depend on whether it is
         Ready.
         """
-        await self._services.kube.patch_status(*key, status.wire(), uid=group.metadata.uid)
+        await self._store_status(key, group, status, self._describe_needs(group, status))
         return REAPPLY_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
+
+    def _describe_needs(self, group: Group, status: GroupStatus) -> Needs:
+        """Returns the plan's quorum of each role, and the members that are ready."""
+        plan = self._plan(group)
+        quorums = [
+            Quorum(
+                f"{role} pods", group_members(group.metadata.name, {role: pods}), plan.quorums.get(role, 1)
+            )
+            for role, pods in plan.roles.items()
+        ]
+        return Needs(quorums, {member.name for member in status.members if member.ready})
 
     def _build_status(
         self, key: Key, group: Group, views: Mapping[str, MemberView], blocker: ConditionValue | None = None

@@ -9,6 +9,12 @@ from typing import Final, Generic, NamedTuple, TypeVar
 from pydantic import ValidationError
 
 from faultlab_operator.children.apply import ChildrenApplier
+from faultlab_operator.children.availability import (
+    Needs,
+    assess_availability,
+    assess_node_loss,
+    locate_members,
+)
 from faultlab_operator.children.ownership import (
     get_controller_uid,
     has_leftover_volumes,
@@ -21,7 +27,9 @@ from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Blocked, Refused, SecretUnusable
+from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Resource
+from faultlab_operator.resources.system import AVAILABLE, SURVIVES_NODE_LOSS, SystemStatus
 from faultlab_operator.services import Services
 
 CHILD_REFUSED: Final = "ChildRefused"
@@ -124,6 +132,29 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         self._services.members.forget(key)
 
     # The shared steps.
+
+    async def _store_status(self, key: Key, resource: ResourceT, status: SystemStatus, needs: Needs) -> bool:
+        """Adds what all systems report to the status, writes it, and returns whether it has changed.
+
+        That is where the members run, the conditions that follow from `needs`, and `hasBeenReady`.
+        """
+        services = self._services
+        before = resource.status
+        assert isinstance(before, SystemStatus)
+        locate_members(services.cache, key.namespace, status, before)
+        for kind, assessment in (
+            (AVAILABLE, assess_availability(needs)),
+            (SURVIVES_NODE_LOSS, assess_node_loss(needs, status.members)),
+        ):
+            status.conditions = set_condition(
+                status.conditions,
+                kind,
+                *assessment,
+                generation=resource.metadata.generation,
+                now=services.clock.now(),
+            )
+        status.has_been_ready = has_condition(status.conditions, "Ready") or before.has_been_ready
+        return await services.kube.patch_status(*key, status.wire(), uid=resource.metadata.uid)
 
     def _forget_predecessor(self, key: Key, obj: Object) -> None:
         """Forgets an earlier resource of this name, which may have been replaced between two passes."""

@@ -15,7 +15,7 @@ from faultlab_operator.children.apply import ChildrenApplier
 from faultlab_operator.children.common import CONFIG_HASH, Object, compute_digest
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
-from faultlab_operator.children.standing_pod import delete_if_obsolete, keep_pod
+from faultlab_operator.children.standing_pod import delete_if_node_lost, delete_if_obsolete, keep_pod
 from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.common.readiness import is_pod_ready
@@ -54,6 +54,7 @@ from faultlab_operator.loads.status import (
     has_exited_by_itself,
 )
 from faultlab_operator.resources.base import Condition, Resource, find_condition
+from faultlab_operator.resources.system import AVAILABLE
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import System
@@ -122,7 +123,8 @@ class LoadTestReconciler:
     async def _reconcile_without_pod(self, load: LoadTest) -> float | None:
         """Starts the load once its system is Ready, unless it has passed a limit of its `stop`.
 
-        Until then the status says Waiting. Returns the seconds until the next pass; None after the end.
+        A standing load also starts on a system that has been Ready, and is Available. Until then the status
+        says Waiting. Returns the seconds until the next pass; None after the end.
         """
         if limit := describe_passed_limit(load, self._services.clock.now()):
             load.status.ended = limit
@@ -140,10 +142,11 @@ class LoadTestReconciler:
             return REQUEUE_S
         kind = SYSTEMS[system.kind]
         resource = kind.resource.parse(manifest)
-        ready = find_condition(resource.status.conditions, "Ready")
-        if ready is None or ready.status != "True":
-            detail = f": {ready.message}" if ready is not None and ready.message else ""
-            message = f"{system.kind} {system.name} is not Ready yet{detail}"
+        awaited = AVAILABLE if load.is_standing and resource.status.has_been_ready else "Ready"
+        condition = find_condition(resource.status.conditions, awaited)
+        if condition is None or condition.status != "True":
+            detail = f": {condition.message}" if condition is not None and condition.message else ""
+            message = f"{system.kind} {system.name} is not {awaited} yet{detail}"
             await self._write_status(load, "Waiting", False, "SystemNotReady", message)
             return REQUEUE_S
         return await self._start(load, kind, resource)
@@ -181,7 +184,9 @@ class LoadTestReconciler:
         config, pod = self._build_children(load, system, progress, ca, secrets)
         try:
             await kube.apply(config)
-            await keep_pod(self._services, pod, self._hash_settings(load, system))
+            await keep_pod(
+                self._services, pod, self._hash_settings(load, system), is_standing=load.is_standing
+            )
         except Refused as error:
             await self._write_status(
                 load, "Waiting", False, "ChildRefused", f"the API server refused a child: {error}"
@@ -252,6 +257,12 @@ class LoadTestReconciler:
         progress = read_progress(pod)
         if load.is_standing:
             load.status.restarts = progress.restarts
+        # A load that still answers has lost only its kubelet, and a second one would double the load.
+        is_replaceable = can_restart(load) and services.loads.is_silent(key.namespace, key.name)
+        if is_replaceable and await delete_if_node_lost(services, pod):
+            message = f"node {pod['spec']['nodeName']} is not Ready, so the load is started elsewhere"
+            await self._write_status(load, "Starting", False, "NodeLost", message)
+            return REQUEUE_S
         if problem := describe_image_problem(load, pod):
             return await self._reconcile_bad_image(load, pod, problem)
         if is_terminating(pod) and not can_restart(load):
@@ -268,7 +279,7 @@ class LoadTestReconciler:
         # After a reboot, another load can have the address that this pod's status still shows.
         if status is None or status.name != key.name:
             # A restarted operator has no answer yet, and must not forget that the load was stopped.
-            if load.status.phase in (None, "Waiting", "Starting", "Running"):
+            if load.status.phase in (None, "Waiting", "Starting", "Running", "Unknown"):
                 await self._report_start(load, pod)
             return REQUEUE_S
         await self._send_spec_changes(load, status)
@@ -342,9 +353,12 @@ class LoadTestReconciler:
         self._counters_written_at[key] = now
         load.status.started_at = load.status.started_at or find_start_time(status)
         counters = extract_counters(status, earlier)
+        hub = self._services.loads
+        # The pod of a lost node stays Ready for most of a minute, so only the polls show the loss at once.
+        if phase == "Running" and load.is_standing and hub.is_silent(key.namespace, key.name):
+            await self._write_status(load, "Unknown", False, "NotAnswering", "the load's pod does not answer")
         # One poll can time out on a busy machine, but the pod's probe has then failed several times.
-        is_silent = not self._services.loads.is_reachable(key.namespace, key.name) and not is_pod_ready(pod)
-        if phase == "Running" and is_silent:
+        elif phase == "Running" and not hub.is_reachable(key.namespace, key.name) and not is_pod_ready(pod):
             await self._write_status(load, phase, False, "NotAnswering", "the load's pod does not answer")
         else:
             await self._write_status(load, phase, phase == "Running", phase, describe_load(status), counters)

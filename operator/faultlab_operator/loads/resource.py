@@ -469,12 +469,13 @@ class LoadTestSpec(Model):
 class LoadTestStatus(Status):
     """What the load pod reports."""
 
-    phase: Literal["Waiting", "Starting", "Running", "Stopped", "Finishing", "Finished", "Failed"] | None = (
-        Field(
-            default=None,
-            description="Waiting: the system is not Ready yet. Stopped: on Locust's page, where it can be "
-            "started again.",
-        )
+    phase: (
+        Literal["Waiting", "Starting", "Running", "Unknown", "Stopped", "Finishing", "Finished", "Failed"]
+        | None
+    ) = Field(
+        default=None,
+        description="Waiting: the system is not Ready yet. Unknown: a standing load's pod does not answer. "
+        "Stopped: on Locust's page, where it can be started again.",
     )
     users: int | None = Field(default=None, ge=0, description="Clients that are active now.")
     operations: int | None = Field(default=None, ge=0, description="Completed: ok, fail and info together.")

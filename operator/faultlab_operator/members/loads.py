@@ -32,6 +32,8 @@ IDLE_POLL_S: Final = 10.0
 """The poll interval for a finished load."""
 POLL_TIMEOUT_S: Final = 1.0
 REQUEST_TIMEOUT_S: Final = 5.0
+SILENT_AFTER_POLLS: Final = 3
+"""How many polls in a row a load must miss to count as silent. One can time out on a busy machine."""
 MAX_REFUSAL_BYTES: Final = 1000
 _decode = msgspec.json.Decoder(LoadStatus).decode
 
@@ -53,6 +55,7 @@ class _LoadPoller:
         self.headers: dict[str, str] = {}
         self.status: LoadStatus | None = None
         self.reachable = False
+        self.missed_polls = 0
         self._http = http
         self._on_status = on_status
         self._finishing_polls = 0
@@ -98,8 +101,10 @@ class _LoadPoller:
                 async with self.request("faultlab/status", POLL_TIMEOUT_S, with_token=False) as response:
                     self.status = _decode(await response.read())
                 self.reachable = True
+                self.missed_polls = 0
             except (MemberUnreachable, msgspec.DecodeError) as error:
                 self.reachable = False
+                self.missed_polls += 1
                 log.debug("load %s: %s", self.name, error)
             if self.status is not None and self.status.phase == "finishing":
                 self._finishing_polls += 1
@@ -175,6 +180,11 @@ class LoadsHub:
         """Returns whether the load answered the last poll."""
         load = self._loads.get((namespace, name))
         return load is not None and load.reachable
+
+    def is_silent(self, namespace: str, name: str) -> bool:
+        """Returns whether the load has missed the last `SILENT_AFTER_POLLS` polls, or is not followed."""
+        load = self._loads.get((namespace, name))
+        return load is None or load.missed_polls >= SILENT_AFTER_POLLS
 
     @contextlib.contextmanager
     def poll_fast(self, namespace: str, name: str) -> Iterator[None]:

@@ -11,6 +11,7 @@ from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_kube.merge_patch import apply_merge_patch, compute_merge_patch
 from faultlab_kube.quantities import parse_quantity
+from faultlab_operator.children.availability import assess_availability
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.summary import summarize
@@ -93,7 +94,7 @@ def test_members_that_agree_are_summed_up() -> None:
     summary = summarize(views(view("demo-0", "leader"), view("demo-1"), view("demo-2")))
     assert (summary.leader, summary.term, summary.ready) == ("demo-0", 1, 3)
     assert summary.agreed
-    assert summary.has_majority(None)
+    assert assess_availability(summary.describe_needs(None))[0]
 
 
 def test_of_two_leaders_the_one_of_the_later_term_counts() -> None:
@@ -106,7 +107,7 @@ def test_of_two_leaders_the_one_of_the_later_term_counts() -> None:
     )
     assert (summary.leader, summary.term) == ("demo-1", 2)
     assert not summary.agreed
-    assert summary.has_majority(None)
+    assert assess_availability(summary.describe_needs(None))[0]
 
 
 def test_a_campaigner_of_a_high_term_is_no_leader() -> None:
@@ -119,7 +120,7 @@ def test_a_campaigner_of_a_high_term_is_no_leader() -> None:
 def test_an_unreachable_leader_is_not_believed() -> None:
     summary = summarize(views(view("demo-0", "leader", reachable=False), view("demo-1"), view("demo-2")))
     assert summary.leader is None
-    assert not summary.has_majority(None)
+    assert not assess_availability(summary.describe_needs(None))[0]
 
 
 def test_members_are_listed_by_index_not_by_spelling() -> None:

@@ -1094,13 +1094,14 @@ spec:
                 - Waiting
                 - Starting
                 - Running
+                - Unknown
                 - Stopped
                 - Finishing
                 - Finished
                 - Failed
                 type: string
-                description: 'Waiting: the system is not Ready yet. Stopped: on Locust''s page, where
-                  it can be started again.'
+                description: 'Waiting: the system is not Ready yet. Unknown: a standing load''s pod does
+                  not answer. Stopped: on Locust''s page, where it can be started again.'
               users:
                 minimum: 0
                 type: integer

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from faultlab.contract.byzantine import safe_quorum
 from faultlab.contract.web_ui.drawing import Drawing, Key, Titles
 from faultlab_operator.children.group import Plan
 from faultlab_operator.systems.byzantine.evidence import LIES
@@ -51,7 +52,8 @@ DRAWING: Final = Drawing(
 def build_plan(spec: ByzantineGroupSpec) -> Plan:
     """Returns the group's layout and the protocol's settings."""
     settings = {"quorum": spec.quorum or 0, "waitForLie": spec.wait_for_lie}
-    return Plan("byzantine", {"member": spec.members}, settings=settings)
+    quorums = {"member": spec.quorum or safe_quorum(spec.members)}
+    return Plan("byzantine", {"member": spec.members}, settings=settings, quorums=quorums)
 
 
 CHECKS: Final = (

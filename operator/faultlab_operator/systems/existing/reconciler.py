@@ -25,6 +25,7 @@ from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.conditions import has_condition
 from faultlab_operator.kube.resources import is_ours
 from faultlab_operator.services import Services
+from faultlab_operator.systems.existing.needs import describe_needs
 from faultlab_operator.systems.existing.own_client import ClientReader
 from faultlab_operator.systems.existing.poller import StatusPoller
 from faultlab_operator.systems.existing.problem import Unsuitable
@@ -177,7 +178,7 @@ class ExistingSystemReconciler(BaseReconciler[ExistingSystem]):
     async def _write_status(self, key: Key, system: ExistingSystem, status: ExistingSystemStatus) -> float:
         """Writes the status, posts Events for changes, and returns the requeue delay."""
         uid = system.metadata.uid
-        if await self._services.kube.patch_status(*key, status.wire(), uid=uid):
+        if await self._store_status(key, system, status, describe_needs(system.spec, status)):
             for event in derive_status_events(system.status, status):
                 await self._services.post_event(key, event, uid=uid)
         return READY_REQUEUE_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S

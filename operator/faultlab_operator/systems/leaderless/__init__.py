@@ -42,7 +42,13 @@ def build_plan(spec: QuorumStoreSpec) -> Plan:
         "tombstonesMs": round(spec.tombstones.ms),
         "timeoutMs": round(spec.request_timeout.ms),
     }
-    return Plan("leaderless", {"node": spec.members}, settings=settings, volume="256Mi")
+    needed = max(spec.write_quorum, spec.read_quorum)
+    if not spec.sloppy:
+        # Any N members own some key together, and no other member can stand in for one of them.
+        needed += spec.members - spec.copies
+    return Plan(
+        "leaderless", {"node": spec.members}, settings=settings, volume="256Mi", quorums={"node": needed}
+    )
 
 
 def _can_reads_miss_writes(spec: Mapping[str, Any]) -> bool:

@@ -6,7 +6,7 @@ from faultlab_kube.objects import has_ended
 from faultlab_operator.children.apply import follow_pods
 from faultlab_operator.children.common import Object, compute_digest
 from faultlab_operator.children.load_token import derive_token
-from faultlab_operator.children.ownership import get_controller_uid, get_own_pod
+from faultlab_operator.children.ownership import get_controller_uid, get_own_pod, list_own_pods
 from faultlab_operator.children.reconciler import (
     WAITING_FOR_PREDECESSOR,
     BaseReconciler,
@@ -14,7 +14,7 @@ from faultlab_operator.children.reconciler import (
     block_on_refusal,
 )
 from faultlab_operator.children.roller import roll_out
-from faultlab_operator.children.standing_pod import delete_if_obsolete, keep_pod
+from faultlab_operator.children.standing_pod import delete_if_node_lost, delete_if_obsolete, keep_pod
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key, cache
@@ -33,7 +33,7 @@ from faultlab_operator.systems.locks.members import (
     get_locker_names,
 )
 from faultlab_operator.systems.locks.resource import LockComparison
-from faultlab_operator.systems.locks.status import LocksStatus, build_comparison_status
+from faultlab_operator.systems.locks.status import LocksStatus, build_comparison_status, describe_needs
 from faultlab_operator.systems.locks.volumes import prepare_volumes
 
 NOT_READY_REQUEUE_S: Final = 0.5
@@ -80,6 +80,8 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
             await self._children.apply(key, comparison.metadata.uid, children)
             await roll_out(self._services, key, comparison.metadata.uid, children)
             await self._run_clients(comparison, clients, pods)
+            if comparison.is_standing:
+                await self._leave_lost_nodes(key, comparison)
         return await self._write_status(key, comparison, pods)
 
     async def _report_blocked(self, key: Key, comparison: LockComparison, blocked: Blocked) -> float:
@@ -137,9 +139,24 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
                 continue
             config_hash = compute_digest(config_map["data"], manifest["spec"])
             if pod is None:
-                await keep_pod(self._services, manifest, config_hash)
+                await keep_pod(self._services, manifest, config_hash, is_standing=comparison.is_standing)
             elif await delete_if_obsolete(self._services, pod, config_hash):
                 pods[name] = None
+
+    async def _leave_lost_nodes(self, key: Key, comparison: LockComparison) -> None:
+        """Deletes the silent clients and dashboard of nodes that are not Ready, so that they start elsewhere.
+
+        The guard and the servers stay: a second one of the same name would have other data.
+        """
+        services = self._services
+        views = services.members.get_views(key)
+        silent = [name for name in _list_lockers(comparison) if name in views and not views[name].reachable]
+        dashboard = get_dashboard_pod_name(key.name)
+        if services.loads.is_silent(key.namespace, make_hub_name(dashboard)):
+            silent.append(dashboard)
+        for pod in list_own_pods(services.cache, key, comparison.metadata.uid):
+            if pod["metadata"]["name"] in silent:
+                await delete_if_node_lost(services, pod)
 
     async def _write_status(
         self,
@@ -154,7 +171,7 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         views = services.members.get_views(key)
         blocker = blocker or _describe_ended_clients(comparison, pods)
         status = build_comparison_status(comparison, ready, views, blocker, services.clock.now())
-        await services.kube.patch_status(*key, status.wire(), uid=comparison.metadata.uid)
+        await self._store_status(key, comparison, status, describe_needs(comparison, ready))
         await self._events.post(key, comparison.metadata.uid)
         return POLL_INTERVAL_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
 

@@ -10,9 +10,11 @@ import msgspec
 from faultlab.contract.locks import LockCounts, LockersStatus
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView
+from faultlab_operator.children.availability import Needs, require_majority
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.systems.locks.members import get_guard_name, get_locker_names
+from faultlab_operator.resources.system import LocatedMember
+from faultlab_operator.systems.locks.members import get_guard_name, get_locker_names, list_server_names
 from faultlab_operator.systems.locks.resource import (
     Backend,
     BackendStatus,
@@ -63,6 +65,7 @@ def build_comparison_status(
             generation=comparison.metadata.generation,
             now=now,
         ),
+        members=[LocatedMember(name=name) for name in pods],
         backends=backends,
         ready_members=f"{len(pods) - len(missing)}/{len(pods)}",
         started_clients=comparison.status.started_clients,
@@ -79,6 +82,18 @@ def build_comparison_status(
         acquire_p99=_format_by_backend(backends, lambda backend: backend.acquire_p99_ms),
         available=_format_by_backend(backends, lambda backend: backend.available_percent),
     )
+
+
+def describe_needs(comparison: LockComparison, pods: Mapping[str, bool]) -> Needs:
+    """Returns what the locks need: a majority of each one's servers. The guard and clients only use them.
+
+    `pods` says for every member whether its pod is Ready, because only their clients talk to the servers.
+    """
+    quorums = [
+        require_majority(f"{backend.name} servers", list_server_names(comparison.metadata.name, backend))
+        for backend in comparison.spec.backends
+    ]
+    return Needs(quorums, {name for name, ready in pods.items() if ready})
 
 
 def _get_locks_status(view: MemberView | None) -> LocksStatus | None:

@@ -18,7 +18,9 @@ from faultlab_operator.systems.paxos.resource import PaxosGroup, PaxosGroupSpec
 def _build_plan(spec: PaxosGroupSpec) -> Plan:
     """Returns the group's plan: the numbers of proposers, acceptors and learners, and any broken rule."""
     roles = {"proposer": spec.proposers, "acceptor": spec.acceptors, "learner": spec.learners}
-    return Plan("paxos", roles, "acceptor", None if spec.testing is None else spec.testing.break_rule)
+    break_rule = None if spec.testing is None else spec.testing.break_rule
+    quorums = {"acceptor": spec.acceptors // 2 + 1, "learner": 0}
+    return Plan("paxos", roles, "acceptor", break_rule, quorums=quorums)
 
 
 def check_single_value_chosen(events: Sequence[RunEvent]) -> CheckOutcome:

@@ -14,6 +14,7 @@ from faultlab.contract.member import KEY_HEADER
 from faultlab.contract.postgres import FailoverAgentStatus, Fence
 from faultlab.contract.run import MemberView
 from faultlab.text import join_names
+from faultlab_operator.children.availability import Needs, Quorum, require_majority
 from faultlab_operator.children.group_reconciler import GroupReconciler
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.common.formatting import format_term_suffix
@@ -57,6 +58,24 @@ class ReplicatedStoreReconciler(GroupReconciler):
             advice = "delete the pod of the one whose writes are to be dropped"
             return False, "SeveralLeaders", f"{join_names(leaders)} each take writes; {advice}"
         return super()._compute_ready_condition(members)
+
+    def _describe_needs(self, group: Group, status: GroupStatus) -> Needs:
+        """Returns what a write needs: a leader, the replicas that it waits for, and any majority."""
+        assert isinstance(group, ReplicatedStore)
+        spec = group.spec
+        names = [member.name for member in status.members]
+        serving = {
+            member.name for member in status.members if member.ready and member.leader == status.leader
+        }
+        if status.leader is None:
+            return Needs((), serving, (False, "NoLeader", "no member leads"))
+        quorums = [Quorum("servers for a commit", names, 1 + spec.acks)]
+        if spec.failover.mode in ("quorum", "fenced"):
+            quorums.append(require_majority("voters", names))
+        # Fencing waits until the old leader's pod has ended, which a lost node never confirms.
+        if spec.failover.mode in ("none", "fenced"):
+            quorums.append(Quorum("leaders, which no replica would replace", [status.leader], 1))
+        return Needs(quorums, serving)
 
     def _can_restart_members(self, members: list[Member]) -> bool:
         """Returns False while several members lead: the one that restarted would lose its writes."""

@@ -24,6 +24,7 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Blocked, MemberRefused, MemberUnreachable
 from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.resources.base import Condition
+from faultlab_operator.resources.system import AVAILABLE, SURVIVES_NODE_LOSS
 from faultlab_operator.services import Services
 from faultlab_operator.systems.raft.admin_commands import compute_command_timeout_s, transfer_leadership
 from faultlab_operator.systems.raft.children import (
@@ -197,10 +198,11 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
         views = services.members.get_views(key)
         names = list_member_names(key.name, outcome.membership.pods)
         members = observe_members(names, self._list_pods(cluster), revision, views)
-        status = build_cluster_status(cluster, summarize(views), members, outcome, now=services.clock.now())
+        summary = summarize(views)
+        status = build_cluster_status(cluster, summary, members, outcome, now=services.clock.now())
         # Events follow from the difference between two statuses, so they are posted only once the new status
         # is stored. Otherwise the next pass would post them again.
-        if await services.kube.patch_status(*key, status.wire(), uid=cluster.metadata.uid):
+        if await self._store_status(key, cluster, status, summary.describe_needs(outcome.configuration)):
             rolled = derive_rollout_event(cluster.status, status)
             events = derive_membership_events(cluster.status, status, outcome.refusal)
             for event in filter(None, [*events, rolled]):
@@ -264,10 +266,14 @@ class RaftClusterReconciler(BaseReconciler[RaftCluster]):
     def _set_not_ready(
         self, conditions: list[Condition], reason: str, message: str, generation: int | None
     ) -> list[Condition]:
-        """Returns the conditions with both Ready and Progressing set to false for this reason."""
+        """Returns the conditions with Ready and Progressing set to false for this reason.
+
+        Those that follow from the members' answers become unknown, because they are no longer updated.
+        """
         now = self._services.clock.now()
-        for kind in ("Ready", "Progressing"):
+        statuses = {"Ready": False, "Progressing": False, AVAILABLE: None, SURVIVES_NODE_LOSS: None}
+        for kind, status in statuses.items():
             conditions = set_condition(
-                conditions, kind, False, reason, message, generation=generation, now=now
+                conditions, kind, status, reason, message, generation=generation, now=now
             )
         return conditions

@@ -51,7 +51,6 @@ def build_cluster_status(
     serving = _compute_serving_condition(summary, members)
     reported = {
         "Ready": serving if settled[0] or not serving[0] else settled,
-        "Available": _compute_available_condition(summary, outcome.configuration),
         "Progressing": _compute_progressing_condition(members, rolled_out, settled),
         "RolledOut": rolled_out,
         SETTLED: settled,
@@ -138,19 +137,6 @@ def _compute_initialized_condition(cluster: RaftCluster, serving: ConditionValue
     if has_condition(cluster.status.conditions, INITIALIZED) or serving[0]:
         return True, "AllMembersServed", "all members have been ready: one that lost its data is replaced"
     return False, "Starting", "not all members have been ready yet"
-
-
-def _compute_available_condition(
-    summary: ClusterSummary, configuration: ConfigurationStatus | None
-) -> ConditionValue:
-    """Returns the Available condition, which is true if a majority of ready members follows a leader."""
-    if summary.has_majority(configuration):
-        return (
-            True,
-            "MajorityFollows",
-            f"{summary.leader} leads term {summary.term}, and a majority follows",
-        )
-    return False, "NoMajority", "no leader has a majority of ready members: writes cannot succeed"
 
 
 def _compute_rolled_out_condition(

@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from faultlab.contract.member import ConfigurationStatus
 from faultlab.contract.run import MemberView, find_leader
+from faultlab_operator.children.availability import Needs, require_majority
 from faultlab_operator.systems.raft.membership.configuration import get_names, select_reachable_statuses
 from faultlab_operator.systems.raft.resource import MemberStatus
 
@@ -22,9 +23,8 @@ class ClusterSummary(NamedTuple):
     agreed: bool
     """Whether all members are ready and follow that leader in that term."""
 
-    def has_majority(self, configuration: ConfigurationStatus | None) -> bool:
-        """Returns whether a majority of the voters is ready and follows the leader, so that writes can
-        succeed.
+    def describe_needs(self, configuration: ConfigurationStatus | None) -> Needs:
+        """Returns what writes need: a majority of the voters that is ready and follows the leader.
 
         During a membership change, both groups of voters need a majority. Without a configuration, all
         members count as voters.
@@ -34,10 +34,13 @@ class ClusterSummary(NamedTuple):
             for member in self.members
             if member.ready and member.term == self.term and member.leader == self.leader
         }
-        groups = [{member.name for member in self.members}]
-        if configuration is not None:
-            groups = [get_names(group) for group in (configuration.voters, configuration.outgoing) if group]
-        return self.leader is not None and all(len(group & following) * 2 > len(group) for group in groups)
+        voters = (
+            get_names(configuration.voters) if configuration else {member.name for member in self.members}
+        )
+        quorums = [require_majority("voters", voters)]
+        if configuration is not None and configuration.outgoing:
+            quorums.append(require_majority("outgoing voters", get_names(configuration.outgoing)))
+        return Needs(quorums, following, None if self.leader else (False, "NoLeader", "no member leads"))
 
 
 def summarize(views: Mapping[str, MemberView]) -> ClusterSummary:

@@ -32,7 +32,7 @@ from faultlab_operator.systems.sharding.children import (
 from faultlab_operator.systems.sharding.directory_sync import SettingsReconciler, find_directory_leader
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import list_node_names, pick_directory_members
-from faultlab_operator.systems.sharding.status import build_store_status
+from faultlab_operator.systems.sharding.status import build_store_status, describe_needs
 
 NOT_READY_REQUEUE_S: Final = 0.5
 """The requeue delay while waiting; changes trigger a reconcile sooner."""
@@ -168,5 +168,5 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         node_pods = list_own_pods(self._services.cache, key, store.metadata.uid)
         now = self._services.clock.now()
         status = build_store_status(store, views, find_directory_leader(views), settled, node_pods, pods, now)
-        await self._services.kube.patch_status(*key, status.wire(), uid=store.metadata.uid)
+        await self._store_status(key, store, status, describe_needs(status))
         return POLL_INTERVAL_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S

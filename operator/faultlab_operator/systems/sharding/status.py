@@ -8,8 +8,10 @@ from typing import Any, Final
 from faultlab.contract.run import MemberView
 from faultlab.contract.sharding import ShardsStatus
 from faultlab.text import join_names, pluralize
+from faultlab_operator.children.availability import Needs, require_majority
 from faultlab_operator.children.status_types import OVERLOADED, ConditionValue
 from faultlab_operator.kube.conditions import set_condition
+from faultlab_operator.resources.system import LocatedMember
 from faultlab_operator.systems.raft.rollout import describe_pod_error
 from faultlab_operator.systems.sharding.children import build_store_selector
 from faultlab_operator.systems.sharding.resource import (
@@ -71,9 +73,19 @@ def build_store_status(
             "ready_nodes": f"{ready}/{len(desired_nodes)}",
             "leader": None if leader is None else leader.member,
             "nodes": nodes,
+            "members": [LocatedMember(name=node.name) for node in nodes],
         }
     )
     return status if leader is None else status.model_copy(update=_extract_map_fields(leader))
+
+
+def describe_needs(status: ShardedStoreStatus) -> Needs:
+    """Returns what the store needs to serve every key: a majority of the directory, and of each shard."""
+    quorums = [require_majority("copies of the directory", status.directory)]
+    quorums += [require_majority(f"copies of shard {shard.id}", shard.nodes) for shard in status.shards]
+    serving = {node.name for node in status.nodes if node.ready}
+    obstacle = None if status.leader else (False, "NoLeader", "no node leads the directory")
+    return Needs(quorums, serving, obstacle)
 
 
 def round_rate(rate: float) -> float:

@@ -147,7 +147,7 @@ def test_cluster_can_be_scaled_in_the_api_and_shows_its_columns() -> None:
     default_columns = [
         column["name"] for column in version["additionalPrinterColumns"] if not column.get("priority")
     ]
-    assert default_columns == ["Ready", "Leader", "Term", "Members", "Age"]
+    assert default_columns == ["Ready", "Leader", "Term", "Members", "Available", "Age"]
 
 
 @pytest.mark.parametrize("kind", FAULTS)
