@@ -51,12 +51,23 @@ class Mitigation(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """Unset means "lease". A stored map has to keep its bytes when it is encoded again."""
 
 
+class Location(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Where one of the store's nodes runs."""
+
+    node: str
+    """The machine, which is a node of Kubernetes."""
+    zone: str | None = None
+
+
 class NodeSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     """One desired node of the store."""
 
     address: PeerAddress
     capacity: float | None = None
     """Operations per second; None is unlimited."""
+    location: Location | msgspec.UnsetType = msgspec.UNSET
+    """Unset keeps the last known one. Older nodes refuse this field, so the configuration file never has it,
+    and it is sent only to a leader that reports `accepts_locations`."""
 
 
 class StoreSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

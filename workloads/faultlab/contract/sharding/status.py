@@ -112,6 +112,8 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     """Why this node is not ready; None when it is."""
     rejoining: bool = False
     """Whether the node has lost its disk and is not a full member again yet."""
+    accepts_locations: bool = False
+    """Whether `POST /settings` may have the nodes' locations; False from a node of an older image."""
     applied: dict[str, int] = msgspec.field(default_factory=dict)
     """The applied index of each Raft group on this node, by the group's number."""
 

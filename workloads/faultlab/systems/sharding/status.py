@@ -53,6 +53,7 @@ def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> S
         ready=reason is None,
         not_ready_reason=reason,
         rejoining=node.rejoin.explain_waiting() is not None,
+        accepts_locations=True,
         started_at=started_at,
         cluster=cluster,
         map_version=node.maps.version,

@@ -5,10 +5,11 @@ Nodes of the first release announce nothing, which counts as 0.
 
 from collections.abc import Callable, Iterable
 
-NODE_VERSION = 2
+NODE_VERSION = 3
 """The format version of this node.
 
-Version 1 added `Step.CHUNK` and `ShardMap.replacements`, and version 2 read leases and the steps of counters.
+Version 1 added `Step.CHUNK` and `ShardMap.replacements`, version 2 read leases and the steps of counters,
+and version 3 `Node.location`.
 """
 
 

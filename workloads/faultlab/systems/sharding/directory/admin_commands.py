@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 import msgspec
+from msgspec.structs import replace
 
 from faultlab.contract.sharding import MoveOrder, MoveReply, SettingsReply, StoreSettings
 from faultlab.systems.raft.admin_commands import decode_body
@@ -19,6 +20,8 @@ from faultlab.systems.sharding.versions import check_versions
 if TYPE_CHECKING:  # Not imported at run time, because aiohttp is slow to load.
     from faultlab.runtime.admin import Action
 
+LOCATIONS_VERSION = 3
+"""The first node version that keeps the nodes' locations when it encodes a map (versions.py)."""
 _POLL_S = 0.01
 _TIMEOUT_S = 2.0
 
@@ -58,11 +61,18 @@ class AdminCommands:
             obstacle = check_versions(self._maps.current.nodes, self._version_of, LEASES_VERSION)
             if obstacle is not None:
                 return 202, SettingsReply(False, f"all nodes to know `cacheMode`, but {obstacle}")
+        postponed = self._check_location_support(self._maps.current, desired)
+        if postponed is not None:
+            # The other settings do not wait, since one of them may remove the node that is in the way.
+            nodes = tuple(replace(node, location=msgspec.UNSET) for node in desired.nodes)
+            desired = replace(desired, nodes=nodes)
         await self._update_map(lambda old: changes.apply_settings(old, desired))
         current = self._maps.current
         waiting_for = changes.describe_waiting_for(current, desired)
         if waiting_for is None and (forbidden := list_forbidden_rules(current)):
             waiting_for = f"a forbidden rule to end: {forbidden[0].description}"
+        if waiting_for is None and postponed is not None:
+            waiting_for = f"all nodes to know of zones and machines, but {postponed}"
         return (202 if waiting_for else 200), SettingsReply(waiting_for is None, waiting_for)
 
     async def handle_moves(self, body: bytes) -> tuple[int, msgspec.Struct]:
@@ -81,6 +91,13 @@ class AdminCommands:
             return 409, MoveReply(error="the map could not be changed in time; try again")
         current = self._maps.current
         return 200, MoveReply(order.move or current.last_move or None)
+
+    def _check_location_support(self, current: ShardMap, desired: StoreSettings) -> str | None:
+        """Returns why the settings cannot add the first locations to the map yet, or None."""
+        is_located = any(node.location is not msgspec.UNSET for node in current.nodes.values())
+        if is_located or all(node.location is msgspec.UNSET for node in desired.nodes):
+            return None
+        return check_versions(current.nodes, self._version_of, LOCATIONS_VERSION)
 
     async def _update_map(self, change_map: Callable[[ShardMap], ShardMap]) -> bool:
         """Applies `change_map` to the current map, retrying on conflicts; returns whether that succeeded.

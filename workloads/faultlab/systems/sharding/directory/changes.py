@@ -6,6 +6,7 @@ aborted. A group takes part in one move at a time.
 
 from collections.abc import Iterable
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from faultlab.contract.sharding import MoveOrder, StoreSettings
@@ -24,7 +25,11 @@ from ..placement.shard_map import (
     ShardId,
     ShardMap,
     SubSharded,
+    make_spread,
 )
+
+SPREADING = "spreading the copies over zones and machines"
+"""The reason for the moves that follow a change of the nodes' locations."""
 
 
 class ChangeRefused(ValueError):
@@ -51,10 +56,13 @@ def begin_move(old: ShardMap, shard: ShardId, nodes: tuple[str, ...], reason: st
 def begin_split(old: ShardMap, shard: ShardId, at: bytes, nodes: tuple[str, ...], reason: str) -> ShardMap:
     """Returns the map with a new move of a shard's tokens from `at` onwards into a new shard on `nodes`.
 
-    Raises ChangeRefused if the shard is unknown or busy, one side would be empty, or the nodes are invalid.
+    Raises ChangeRefused if the shard is unknown or busy, one side would be empty, the nodes are invalid,
+    or there are `MAX_GROUPS` shards already.
     """
     _require_idle_shard(old, shard)
     _check_nodes(old, nodes)
+    if len(old.shards) + sum(move.kind == "split" for move in old.moves) >= MAX_GROUPS:
+        raise ChangeRefused(f"there are {MAX_GROUPS} shards already: merge some first")
     owned = old.ranges_of(shard)
     ranges = intersection(owned, (Interval(at, None),))
     if not ranges or ranges == owned:
@@ -160,17 +168,25 @@ def remove_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
 def apply_settings(old: ShardMap, settings: StoreSettings) -> ShardMap:
     """Applies new settings; returns the same map if nothing changes.
 
-    A node that the settings omit is marked as leaving, and is removed once it has no shards.
+    A node that the settings omit is marked as leaving, and is removed once it has no shards. If the nodes
+    now allow a better spread of some shard, all of them become unsettled, which starts the rebalancing.
     """
     nodes: dict[str, Node] = {}
     for desired in settings.nodes:
         name = desired.address.name
         existing = old.nodes.get(name, Node(desired.address))
-        nodes[name] = replace(existing, address=desired.address, capacity=desired.capacity, leaving=False)
+        location = existing.location if desired.location is UNSET else desired.location
+        nodes[name] = replace(
+            existing, address=desired.address, capacity=desired.capacity, leaving=False, location=location
+        )
     for name, node in old.nodes.items():
         if name not in nodes and old.groups_of(name):
             # A node that is re-added while draining gets its share again.
             nodes[name] = replace(node, leaving=True, settled=False)
+    spread = make_spread(nodes)
+    groups: list[Shard | Move] = [*old.shards.values(), *old.moves]
+    if not all(spread.allows(group.nodes) for group in groups):
+        nodes = {name: replace(node, settled=False) for name, node in nodes.items()}
     changed = replace(
         old,
         nodes=nodes,
@@ -202,6 +218,8 @@ def describe_waiting_for(current: ShardMap, settings: StoreSettings) -> str | No
     if leaving:
         return f"{', '.join(leaving)} to give away what {pluralize(len(leaving), 'it has', 'they have')}"
     joining = [name for name, node in current.nodes.items() if not node.settled]
+    if len(joining) == len(current.nodes):
+        return f"the moves that are {SPREADING}"
     if joining:
         return f"{', '.join(joining)} to get a share of the shards"
     return None if apply_settings(current, settings) is current else "the map to change"
@@ -210,8 +228,8 @@ def describe_waiting_for(current: ShardMap, settings: StoreSettings) -> str | No
 def apply_order(old: ShardMap, order: MoveOrder) -> ShardMap:
     """Returns the map after a user's order to move, split, merge or cancel; raises ChangeRefused.
 
-    A move fills up the named nodes with the shard's current ones, and only sets the preferred leader if the
-    nodes stay the same.
+    A move fills up the named nodes with those of the shard's current ones that spread it best, and only sets
+    the preferred leader if the nodes stay the same.
     """
     reason = "ordered by hand"
     match order.do:
@@ -223,9 +241,8 @@ def apply_order(old: ShardMap, order: MoveOrder) -> ShardMap:
     if placement is None:
         raise ChangeRefused(f"there is no shard {order.shard}")
     if order.do == "move":
-        nodes = tuple(dict.fromkeys((*order.to, *placement.nodes)))[
-            : max(len(placement.nodes), len(order.to))
-        ]
+        size = max(len(placement.nodes), len(order.to))
+        nodes = make_spread(old.nodes).choose(size, placement.nodes, [*dict.fromkeys(order.to)])
         if set(nodes) == set(placement.nodes):
             return set_preferred_leader(old, order.shard, nodes[0])
         return begin_move(old, order.shard, nodes, reason)
@@ -261,12 +278,7 @@ def _add_move_to_new_group(
     ranges: Intervals,
     reason: str,
 ) -> ShardMap:
-    """Returns the next map, with a split or move of `ranges` to a new group on `nodes`.
-
-    Raises ChangeRefused if there are `MAX_GROUPS` groups already.
-    """
-    if len(old.shards) + sum(move.kind != "merge" for move in old.moves) >= MAX_GROUPS:
-        raise ChangeRefused(f"there are {MAX_GROUPS} groups already: merge shards, or wait for moves to end")
+    """Returns the next map, with a split or move of `ranges` to a new group on `nodes`."""
     group = old.last_group + 1
     move = Move(
         id=old.last_move + 1,
@@ -293,7 +305,7 @@ def _require_idle_shard(old: ShardMap, shard: ShardId) -> Shard:
 
 
 def _check_nodes(old: ShardMap, nodes: tuple[str, ...]) -> None:
-    """Raises ChangeRefused unless `nodes` are at least one, distinct, known and not leaving."""
+    """Raises ChangeRefused unless `nodes` are at least one, distinct, known, not leaving and well spread."""
     if not nodes or len(set(nodes)) != len(nodes):
         raise ChangeRefused(f"{', '.join(nodes) or 'no nodes'}: name each node once, and at least one")
     for name in nodes:
@@ -301,6 +313,8 @@ def _check_nodes(old: ShardMap, nodes: tuple[str, ...]) -> None:
             raise ChangeRefused(f"there is no node {name}: there are {', '.join(old.nodes)}")
         if old.nodes[name].leaving:
             raise ChangeRefused(f"{name} is leaving: name a node that stays")
+    if not make_spread(old.nodes).allows(nodes):
+        raise ChangeRefused(f"{', '.join(nodes)} share more zones or machines than necessary: name others")
 
 
 def _remove_move(old: ShardMap, move: Move) -> tuple[Move, ...]:

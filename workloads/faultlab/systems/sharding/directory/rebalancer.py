@@ -1,4 +1,4 @@
-"""Rebalances the store from the directory's leader, when nodes join or leave and for hot spots.
+"""Rebalances the store from the directory's leader, when nodes join, leave or move, and for hot spots.
 
 The mitigator decides what to do about hot spots (mitigator/); this module records its decisions and, in mode
 "act", applies them. Before anything else, it withdraws the rules that the settings forbid.
@@ -314,7 +314,7 @@ def apply_action(old: ShardMap, action: Action, reason: str) -> ShardMap:
 
 
 def needs_rebalancing(shard_map: ShardMap) -> bool:
-    """Returns whether a node is joining or leaving, and no move is in progress."""
+    """Returns whether a node is unsettled or leaving, and no move is in progress."""
     return not shard_map.moves and any(node.leaving or not node.settled for node in shard_map.nodes.values())
 
 
@@ -328,6 +328,8 @@ def apply_rebalancing(old: ShardMap, loads: Mapping[ShardId, float] | None) -> S
     leaving = [name for name, node in old.nodes.items() if node.leaving]
     joining = [name for name, node in old.nodes.items() if not node.settled and not node.leaving]
     reason = f"draining {', '.join(leaving)}" if leaving else f"{', '.join(joining)} has joined"
+    if len(joining) == len(old.nodes):
+        reason = changes.SPREADING
     steps = rebalance(old, loads)
     if not steps:
         return changes.finish_rebalancing(old)

@@ -6,14 +6,15 @@ shard refuses keys that it does not own (store/ownership.py), and the sender the
 """
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Literal, TypeAlias
 
 import msgspec
 
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.sharding import Mitigation
+from faultlab.contract.sharding import Location, Mitigation
+from faultlab.contract.sharding.spread import Spread
 
 from .intervals import Interval, Intervals, union
 from .space import HASHES, SLOT_TOKENS, SLOTS, TokenSpace, extract_hash_tag
@@ -45,8 +46,15 @@ class Node(msgspec.Struct, frozen=True):
     """Whether the node has received its share of the shards.
 
     From then on only load or a manual order gives it more. A leaving node loses this mark, so that it gets
-    its share again if it stays after all.
+    its share again if it stays after all. All nodes lose it when copies have to be spread anew.
     """
+    location: Location | msgspec.UnsetType = msgspec.UNSET
+    """Its last known machine and zone. Omitted until then, so that an older map keeps its bytes."""
+
+
+def make_spread(nodes: Mapping[str, Node]) -> Spread:
+    """Returns the rule for placing copies on those of the nodes that stay."""
+    return Spread({name: node.location for name, node in nodes.items() if not node.leaving})
 
 
 class Replacement(msgspec.Struct, frozen=True):

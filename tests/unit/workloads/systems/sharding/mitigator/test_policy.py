@@ -9,9 +9,10 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.sharding import Mitigation, NodeSettings, StoreSettings
+from faultlab.contract.sharding import Location, Mitigation, NodeSettings, StoreSettings
 from faultlab.systems.sharding.directory import changes
 from faultlab.systems.sharding.directory.admin_commands import AdminCommands
+from faultlab.systems.sharding.directory.maps import encode_map
 from faultlab.systems.sharding.directory.rebalancer import apply_action
 from faultlab.systems.sharding.mitigator.policy import find_corrections, find_objections, list_rules_in_force
 from faultlab.systems.sharding.mitigator.rate_limiter import REVERSAL_WINDOW_S
@@ -154,7 +155,7 @@ def test_the_status_says_when_a_rule_may_be_undone_and_does_not_vary_with_the_lo
     assert list_rules(world) == listed
 
 
-def post_settings(maps, mitigation, version=NODE_VERSION):
+def post_settings(maps, mitigation, version=NODE_VERSION, location=msgspec.UNSET):
     """Posts the settings to a leader whose peers have this version, and whose rebalancer does not run."""
 
     def change(new, on_done):
@@ -162,7 +163,7 @@ def post_settings(maps, mitigation, version=NODE_VERSION):
         on_done(True)
         return True
 
-    nodes = tuple(NodeSettings(PeerAddress(name, name, 1)) for name in maps.current.nodes)
+    nodes = tuple(NodeSettings(PeerAddress(name, name, 1), None, location) for name in maps.current.nodes)
     commands = AdminCommands(
         SimpleNamespace(change=change), maps, lambda: True, lambda: None, lambda _: version
     )
@@ -186,3 +187,14 @@ def test_a_cache_mode_enters_the_map_only_once_every_node_can_decode_it():
     assert_mentions(reply.waiting_for, "`cacheMode`", "older version")
     assert post_settings(maps, Mitigation("act", cache_mode="ttl"))[0] == 200
     assert post_settings(maps, Mitigation("off", cache_mode="ttl"), version=None)[0] == 200
+
+
+@pytest.mark.parametrize("version", [2, None])
+def test_locations_enter_the_map_only_once_every_node_keeps_them_and_hold_up_no_other_setting(version):
+    maps = SimpleNamespace(current=changes.finish_rebalancing(shard_map()))
+    assert post_settings(maps, Mitigation("act"), version, Location("worker"))[0] == 202
+    assert maps.current.mitigation == Mitigation("act")
+    assert b"location" not in encode_map(maps.current)
+    assert post_settings(maps, Mitigation("act"), location=Location("worker"))[0] == 200
+    assert post_settings(maps, Mitigation("act"), None, Location("other"))[0] == 200
+    assert maps.current.nodes["demo-0"].location == Location("other")

@@ -1,7 +1,7 @@
 import pytest
 from msgspec.structs import replace
 
-from faultlab.contract.sharding import Mitigation
+from faultlab.contract.sharding import Location, Mitigation
 from faultlab.systems.sharding.mitigator.choice import choose_mitigation, explain_refusal
 from faultlab.systems.sharding.mitigator.contract import (
     MoveShard,
@@ -139,3 +139,33 @@ def test_no_more_shards_than_a_store_may_have():
 def test_followers_read_as_well_as_many_as_there_are():
     actions = [proposal.action for proposal in proposals("readReplicas", {1: {"reads": 500}})]
     assert actions == [SetReaders(1, 1), SetReaders(1, 2), SetReaders(1, 3)]
+
+
+def locate_nodes(*machines):
+    nodes = shard_map().nodes
+    return {
+        name: replace(nodes[name], location=Location(machine))
+        for name, machine in zip(nodes, machines, strict=True)
+    }
+
+
+THREE_COPIES = shard_map().shards | {1: Shard(1, ("demo-0", "demo-1", "demo-2"))}
+
+
+@pytest.mark.parametrize(
+    ("machines", "nodes"),
+    [("abca", ("demo-3", "demo-1", "demo-2")), ("abcb", ("demo-3", "demo-2", "demo-0"))],
+)
+def test_a_move_replaces_the_copy_on_the_new_leaders_machine_and_says_so(machines, nodes):
+    found = proposals("move", {1: {"reads": 600}}, shards=THREE_COPIES, nodes=locate_nodes(*machines))
+    (move,) = (proposal for proposal in found if isinstance(proposal.action, MoveShard))
+    assert move.action == MoveShard(1, nodes)
+    assert ("demo-0 keeps its copy" in move.reason) == ("demo-0" in nodes)
+
+
+@pytest.mark.parametrize("machines", ["abca", "abcb", "abcc", "aabc"])
+def test_the_new_half_of_a_split_is_on_different_machines(machines):
+    loads = {1: {"reads": 600, "balance": shard_map().ranges_of(1)[0].start + b"1"}}
+    nodes = locate_nodes(*machines)
+    (split,) = proposals("split", loads, shards=THREE_COPIES, nodes=nodes)
+    assert len({nodes[name].location for name in split.action.nodes}) == 3

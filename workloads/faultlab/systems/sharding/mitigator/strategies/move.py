@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from faultlab.contract.sharding import Mitigation
 
+from ...placement.shard_map import make_spread
 from .. import formatting
 from ..contract import HotSpot, MoveShard, ShardSample, TransferLeadership
 from ..load_snapshot import LoadSnapshot
@@ -45,7 +46,8 @@ def _propose_copy(
 ) -> Iterator[Proposal]:
     """Proposes moving the shard from the hot node to the coolest node without a replica, if there is one.
 
-    `share` is the shard's formatted load share.
+    The hot node gives up its copy, unless the spread over zones and machines needs that of a follower to go
+    instead. `share` is the shard's formatted load share.
     """
     members = snapshot.map.shards[shard.shard].nodes
     outside = snapshot.sort_coolest_first(snapshot.measured.keys() - set(members))
@@ -53,14 +55,19 @@ def _propose_copy(
         return
     node = outside[0]
     load = snapshot.get_leader_load(shard)
+    followers = [member for member in members if member != spot.node]
+    nodes = make_spread(snapshot.map.nodes).choose(len(members), [*followers, spot.node], [node])
+    remark = ""
+    if spot.node in nodes:
+        remark = f"; {spot.node} keeps its copy, or else more copies would share a zone or a machine"
     yield Proposal(
         mitigation="move",
-        action=MoveShard(shard.shard, (node, *(member for member in members if member != spot.node))),
+        action=MoveShard(shard.shard, nodes),
         shift={spot.node: -load, node: load},
         cost=NEW_GROUP_COST + shard.keys / KEYS_COPIED_PER_COST_UNIT,
         reason=f"{share} of it is {formatting.format_shard(shard.shard)}, "
         f"so it moves to {_describe_node(snapshot, node)}, with its"
-        f" {shard.keys} keys",
+        f" {shard.keys} keys{remark}",
     )
 
 

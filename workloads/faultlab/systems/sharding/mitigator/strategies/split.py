@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from faultlab.contract.sharding import Mitigation
 
 from ...placement.intervals import contains
-from ...placement.shard_map import MAX_GROUPS
+from ...placement.shard_map import MAX_GROUPS, make_spread
 from .. import formatting
 from ..contract import HotSpot, SplitShard
 from ..load_snapshot import LoadSnapshot
@@ -47,13 +47,13 @@ def propose_split(spot: HotSpot, snapshot: LoadSnapshot, _settings: Mitigation) 
 
 
 def _choose_members(snapshot: LoadSnapshot, leader: str, replicas: int) -> tuple[str, ...]:
-    """Returns the nodes for a new shard: `leader`, followed by the nodes with the fewest shards.
+    """Returns the nodes for a new shard: `leader`, followed by the emptiest nodes that spread it well.
 
-    Nodes that have sent no sample are chosen only if there are no others.
+    Nodes that have sent no sample are chosen only if no others would do.
     """
     shard_counts: Counter[str] = Counter()
     for shard in snapshot.map.shards.values():
         shard_counts.update(shard.nodes)
     staying = [name for name, node in snapshot.map.nodes.items() if not node.leaving and name != leader]
     staying.sort(key=lambda name: (name not in snapshot.measured, shard_counts[name], name))
-    return (leader, *staying[: replicas - 1])
+    return make_spread(snapshot.map.nodes).choose(replicas, staying, [leader])
