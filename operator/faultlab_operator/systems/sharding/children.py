@@ -25,7 +25,12 @@ from faultlab_operator.children.members import (
 from faultlab_operator.children.memory_limit import add_memory_limit
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.systems.sharding.resource import ShardedStore
-from faultlab_operator.systems.sharding.settings import build_shards_config, build_store_settings
+from faultlab_operator.systems.sharding.settings import (
+    DIRECTORY_REPLICAS,
+    build_shards_config,
+    build_store_settings,
+    list_node_names,
+)
 
 PROGRAM: Final = "shards"
 """The program's name in `faultlab-node`."""
@@ -50,14 +55,18 @@ def build_store_children(
 ) -> list[Object]:
     """Returns the objects of a store with this many pods, except for the Secret with its nodes' key.
 
-    The ConfigMap comes first, because a node that joins finds itself and the others there.
+    The ConfigMap comes first, because a node that joins finds itself and the others there. While the
+    `directory` is not chosen there is no ConfigMap, so the pods are scheduled but cannot start.
     """
     name = store.metadata.name
+    directory_size = len(directory) or DIRECTORY_REPLICAS
     labels = build_store_labels(store)
     selector = build_store_selector(store)
     config = build_shards_config(store, build_store_settings(store, pods), directory)
-    # Settings that are applied at runtime do not restart nodes.
-    static_config = msgspec.structs.replace(config, settings=StoreSettings(nodes=()))
+    # Neither the settings that are applied at runtime nor the choice of the directory restart nodes.
+    static_config = msgspec.structs.replace(
+        config, settings=StoreSettings(nodes=()), directory=list_node_names(name, directory_size)
+    )
     pod = build_member_pod(
         PROGRAM,
         store.spec.image or image,
@@ -70,8 +79,9 @@ def build_store_children(
     pod = add_memory_limit(pod)
     metadata = build_child_metadata(name, "ShardedStore", store.metadata, labels)
     storage = store.spec.storage
+    config_map = build_config_map(f"{name}-config", "ShardedStore", store.metadata, labels, config)
     return [
-        build_config_map(f"{name}-config", "ShardedStore", store.metadata, labels, config),
+        *([config_map] if directory else []),
         build_headless_service(metadata, selector),
         build_stateful_set(
             metadata,
@@ -82,10 +92,10 @@ def build_store_children(
             config_hash=compute_digest(static_config, pod),
             data_claim=build_data_claim(selector, storage.size, storage.storage_class_name),
         ),
-        build_disruption_budget(metadata, selector, _count_evictable(store, directory)),
+        build_disruption_budget(metadata, selector, _count_evictable(store, directory_size)),
     ]
 
 
-def _count_evictable(store: ShardedStore, directory: Sequence[str]) -> int:
+def _count_evictable(store: ShardedStore, directory_size: int) -> int:
     """Returns how many nodes can be evicted at once while all shards and the directory keep a majority."""
-    return (min(store.spec.replicas, len(directory)) - 1) // 2
+    return (min(store.spec.replicas, directory_size) - 1) // 2

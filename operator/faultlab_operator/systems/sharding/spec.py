@@ -221,8 +221,8 @@ class ShardedStoreSpec(Model):
         ge=1,
         le=MAX_NODES,
         description="The number of nodes. Can be changed while the store is serving: a new node receives "
-        "its share of shards, and a node is drained before it is removed. The first three "
-        "store the map and cannot be removed (only the first, if the store starts with fewer).",
+        "its share of shards, and a node is drained before it is removed. Three nodes "
+        "store the map and cannot be removed (one, if the store starts with fewer): see status.directory.",
     )
     shards: int = Field(
         default=16,
