@@ -74,7 +74,8 @@ class Cluster:
         # A lie does not show in the kernel; tests/unit/operator/faults/test_lie_fault.py tests its lease.
         # A PodFault has no lease: it leaves nothing on a node.
         # An HttpFault needs requests; tests/unit/chaos/inside_http.py tests its lease.
-        assert SPECS.keys() == FAULTS.keys() - {"LieFault", "PodFault", "HttpFault"}
+        # A NodeFault would take the neighbor too, and needs several nodes.
+        assert SPECS.keys() == FAULTS.keys() - {"LieFault", "PodFault", "HttpFault", "NodeFault"}
         for kind in SPECS:
             self.inject(kind, **options)
             if kind == "ClockFault":

@@ -308,8 +308,8 @@ def _find_shared_rules() -> dict[str, list[str]]:
     roots = {name: kind.root for name, kind in load_kinds().items()}
     families = {
         "Rules for every system": [roots[name] for name in SYSTEMS],
-        "Rules for every fault but a partition": [
-            roots[name] for name in FAULTS if name != "NetworkPartition"
+        "Rules for every fault but a partition or a NodeFault": [
+            roots[name] for name in FAULTS if name not in ("NetworkPartition", "NodeFault")
         ],
         "Rules for the spec of every fault": [roots[name].children["spec"] for name in FAULTS],
         "Rules for every target": [

@@ -33,3 +33,5 @@ class ClusterSupport(msgspec.Struct, frozen=True, rename="camel"):
     nodes: tuple[NodeSupport, ...]
     error: str = ""
     """Why the cluster's nodes could not be listed. Then `nodes` has only those with a pod of the lab."""
+    off: dict[str, str] = {}
+    """Why the installation allows no fault of a kind, by kind. `nodes` leaves these kinds out."""

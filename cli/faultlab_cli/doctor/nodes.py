@@ -59,6 +59,8 @@ def print_support(cluster: ClusterSupport, console: Console, output: Output) -> 
         console.print()
     if cluster.error:
         console.print(Text(f"Only nodes with a pod of the lab are shown: {cluster.error}"))
+    for kind, reason in cluster.off.items():
+        console.print(Text(f"{kind} is left out: {reason}"))
     console.print(_CONCLUSIONS[code])
     return code
 

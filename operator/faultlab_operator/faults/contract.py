@@ -342,6 +342,8 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """How much longer than usual the heal may take to show in the proof."""
     api: ApiFault[FaultT] | None = None
     admission: Admission | None = None
+    check_installation: Callable[["Services"], None] = lambda _: None
+    """Raises Refusal if this installation allows no fault of the kind. `check_consent` must do so too."""
     check_consent: Callable[["Services", FaultT], None] = lambda _services, _fault: None
     """Raises Refusal if the fault, with what it has chosen so far, is not allowed. An active fault then ends.
 

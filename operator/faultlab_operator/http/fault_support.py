@@ -13,7 +13,7 @@ from faultlab_operator.core.nodes import is_not_ready
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.errors import AgentError
+from faultlab_operator.faults.errors import AgentError, Refusal
 from faultlab_operator.faults.missing_agent import NOT_READY, Explanation, explain_missing_agent
 from faultlab_operator.faults.target_selection import find_missing_capability
 from faultlab_operator.http.responses import make_json_response
@@ -24,6 +24,8 @@ MAX_REQUESTS: Final = 32
 AGENT_TIMEOUT_S: Final = 10.0
 """An agent that has just started answers only when its checks have ended."""
 TOTAL_TIMEOUT_S: Final = 20.0
+
+_Variant = tuple[str, str, tuple[str, ...]]
 
 _NO_RESPONSE: Final = Explanation(
     "the agent did not report what the node can do",
@@ -59,16 +61,24 @@ class FaultSupportReport:
             nodes = [{"metadata": {"name": name}} for name in self._agents.list_nodes()]
             error = str(refusal)
         nodes.sort(key=lambda node: node["metadata"]["name"])
-        return ClusterSupport(tuple(await asyncio.gather(*map(self._query_node, nodes))), error)
+        off: dict[str, str] = {}
+        for name, kind in FAULTS.items():
+            try:
+                kind.check_installation(self._services)
+            except Refusal as reason:
+                off[name] = str(reason)
+        variants = [variant for variant in _iter_fault_variants() if variant[0] not in off]
+        support = await asyncio.gather(*(self._query_node(node, variants) for node in nodes))
+        return ClusterSupport(tuple(support), error, off)
 
-    async def _query_node(self, node: Object) -> NodeSupport:
+    async def _query_node(self, node: Object, variants: list[_Variant]) -> NodeSupport:
         """Asks the node's agent which faults it supports.
 
         Without an answer, all faults are marked as unknown or unsupported, with the reason.
         """
         name = node["metadata"]["name"]
         if is_not_ready(node):
-            return NodeSupport(name, _build_support_without_agent("unknown", NOT_READY))
+            return NodeSupport(name, _build_support_without_agent(variants, "unknown", NOT_READY))
         try:
             async with asyncio.timeout(TOTAL_TIMEOUT_S), self._requests:
                 capabilities = await self._agents.fetch_capabilities(name, AGENT_TIMEOUT_S)
@@ -77,17 +87,18 @@ class FaultSupportReport:
         except (AgentError, TimeoutError) as error:
             missing = explain_missing_agent(node, self._agents.list_pods(), self._agents.namespace)
             if missing is not None:
-                return NodeSupport(name, _build_support_without_agent("unsupported", missing))
+                return NodeSupport(name, _build_support_without_agent(variants, "unsupported", missing))
             detail = str(error) or f"no answer within {TOTAL_TIMEOUT_S:.0f} s"
-            return NodeSupport(name, _build_support_without_agent("unknown", _NO_RESPONSE), error=detail)
+            return NodeSupport(
+                name, _build_support_without_agent(variants, "unknown", _NO_RESPONSE), error=detail
+            )
         faults = tuple(
-            _check_support(kind, variant, needs, capabilities)
-            for kind, variant, needs in _iter_fault_variants()
+            _check_support(kind, variant, needs, capabilities) for kind, variant, needs in variants
         )
         return NodeSupport(name, faults, capabilities.version, capabilities.kernel)
 
 
-def _iter_fault_variants() -> Iterator[tuple[str, str, tuple[str, ...]]]:
+def _iter_fault_variants() -> Iterator[_Variant]:
     """Yields (kind, variant, required capabilities) for each fault kind and each of its variants."""
     for name, kind in FAULTS.items():
         needs = (kind.needs,) if kind.needs else ()
@@ -107,13 +118,15 @@ def _check_support(
     return FaultSupport(kind, variant, "supported")
 
 
-def _build_support_without_agent(state: State, explanation: Explanation) -> tuple[FaultSupport, ...]:
+def _build_support_without_agent(
+    variants: list[_Variant], state: State, explanation: Explanation
+) -> tuple[FaultSupport, ...]:
     """Returns the support of all faults on a node whose agent is unavailable.
 
     Kinds that act through the API server need no agent, and stay supported.
     """
     faults: list[FaultSupport] = []
-    for kind, variant, needs in _iter_fault_variants():
+    for kind, variant, needs in variants:
         if needs:
             faults.append(FaultSupport(kind, variant, state, explanation.reason, explanation.remedy))
         else:

@@ -29,6 +29,7 @@ SPECS: dict[str, Object] = {
     "NetworkPartition": {"topology": {"type": "halves"}},
     "PodFault": {"target": {"role": "leader"}, "action": "delete"},
     "HttpFault": {"target": {"role": "leader"}, "statusCode": 503},
+    "NodeFault": {"target": {"role": "leader"}, "action": "isolate"},
 }
 
 

@@ -38,6 +38,7 @@ FAULT: Final[FaultKind[NodeFault]] = FaultKind(
         Variant("action: powerOff", ("nftables", "ptrace"), lambda fault: fault.spec.action == "powerOff"),
     ),
     admission=Admission("faultlab-node-faults", "faultlab.dev/node-faults"),
+    check_installation=consent.check_installation,
     check_consent=consent.check_consent,
     choose=selection.choose,
     look_up=selection.find_pods,

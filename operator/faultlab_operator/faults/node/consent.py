@@ -18,12 +18,9 @@ OBSTACLES: Final = frozenset({"NodeFaultsOff", "NodeNotEnabled", "CarriesLoad"})
 _CONTROL_PLANE_LABELS: Final = {"node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"}
 
 
-def check_consent(services: "Services", fault: NodeFault) -> None:
-    """Raises Refusal unless this installation may fault nodes, and the nodes and pods that the status has so
-    far may be hit. Reads only the cache.
-    """
-    cache = services.cache
-    if len(cache.keys("Node")) == 1:
+def check_installation(services: "Services") -> None:
+    """Raises Refusal unless this installation may fault nodes at all."""
+    if len(services.cache.keys("Node")) == 1:
         raise Refusal(
             "OnlyNode",
             "there is only one node, and the lab itself runs on it: use a cluster of several nodes, such as "
@@ -40,6 +37,12 @@ def check_consent(services: "Services", fault: NodeFault) -> None:
             "the operator serves only some namespaces, so it cannot see whose pods a node carries: upgrade "
             "the chart without operator.watchNamespaces",
         )
+
+
+def check_consent(services: "Services", fault: NodeFault) -> None:
+    """Raises Refusal unless the fault is allowed, with the nodes and pods that its status has so far."""
+    cache = services.cache
+    check_installation(services)
     check_namespace(fault.metadata.namespace, cache)
     for name in fault.status.node_names:
         _check_node(name, cache)

@@ -83,9 +83,9 @@ async def _check_cut(agents: "Agents", fault: NodeFault, node: HitNode, _scope: 
 
 async def _check_return(agents: "Agents", fault: NodeFault, node: HitNode, scope: Scope) -> str:
     """Returns why the node does not count as back; empty if it does."""
-    node.series = None  # If the fault is only lifted, its next pause of the kubelet is no lapse.
     if await _fetch_state(agents, fault, node) is not None:
         return f"the agent of node {node.name} still has the fault"
+    node.series = None  # If the fault is only lifted, its next pause of the kubelet is no lapse.
     # Its pods may have new addresses by now.
     if not await _list_answering(node.probed[:1], node.port):
         return f"the kubelet of node {node.name} does not answer yet"
@@ -101,10 +101,7 @@ async def measure(agents: "Agents", fault: NodeFault, scope: Scope) -> None:
     """
     _note_readiness(fault, scope)
     for node in fault.status.nodes:
-        state = await _fetch_state(agents, fault, node)
-        if state is not None and state.applied:
-            node.lapsed = node.lapsed or node.series not in (None, str(state.series))
-            node.series = str(state.series)
+        await _fetch_state(agents, fault, node)
 
 
 def _note_readiness(fault: NodeFault, scope: Scope) -> None:
@@ -127,9 +124,16 @@ def _note_readiness(fault: NodeFault, scope: Scope) -> None:
 
 
 async def _fetch_state(agents: "Agents", fault: NodeFault, node: HitNode) -> InjectionState | None:
-    """Returns the fault's state on the node, or None if its agent does not have it. Raises AgentError."""
+    """Returns the fault's state on the node, or None if its agent does not have it.
+
+    Notes a pause of the kubelet that has begun anew. Raises AgentError.
+    """
     active = await agents.fetch_active_injections(node.name)
-    return next((state for state in active.injections if state.id == fault.id), None)
+    state = next((state for state in active.injections if state.id == fault.id), None)
+    if state is not None and state.applied:
+        node.lapsed = node.lapsed or node.series not in (None, str(state.series))
+        node.series = str(state.series)
+    return state
 
 
 async def _list_answering(addresses: list[str], port: int) -> list[str]:

@@ -1274,6 +1274,24 @@
     metadata: {name: bad}
     spec: {<<: *clock, action: delete, target: {role: leader, follow: true}}
   says: [leave follow out]
+- name: a node fault without an aim
+  resource: {kind: NodeFault, metadata: {name: bad}, spec: {action: isolate, duration: 5s}}
+  says: [write one of nodes]
+- name: a node fault with two aims
+  resource: {kind: NodeFault, metadata: {name: bad}, spec: {<<: *clock, action: isolate, nodes: [worker]}}
+  says: [write one of nodes]
+- name: the node of a member without its system
+  resource: {kind: NodeFault, metadata: {name: bad}, spec: {action: drain, target: {role: leader}, duration: 5s}}
+  says: [write spec.selector]
+- name: a node fault that follows
+  resource:
+    kind: NodeFault
+    metadata: {name: bad}
+    spec: {<<: *clock, action: powerOff, target: {role: leader, follow: true}}
+  says: [leave follow out]
+- name: the busiest node
+  resource: {kind: NodeFault, metadata: {name: bad}, spec: {<<: *clock, action: isolate, mode: busiest}}
+  says: [mode counts nodes]
 - name: a workload without a client
   resource:
     kind: LoadTest

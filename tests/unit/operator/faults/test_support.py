@@ -15,6 +15,7 @@ from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_cli.doctor.nodes import fetch_support, print_support
 from faultlab_cli.terminal.documents import Output
+from faultlab_operator.core import Settings
 from faultlab_operator.core.cache import Cache
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
@@ -37,6 +38,7 @@ class Cluster(Agents):
     def __init__(self) -> None:
         super().__init__(Cache(), Mock(), "faultlab-system", Mock(value="key"))
         self.list_ids: list[dict[str, Any]] = []
+        self.settings = Settings(node_faults=True)
         self.answers: dict[str, Capabilities] = {}
         self.mismatches: dict[str, str] = {}
         self.kube = SimpleNamespace(list=AsyncMock(return_value=self.list_ids))
@@ -64,7 +66,9 @@ class Cluster(Agents):
         return Response(200, msgspec.json.encode(self.answers[node]), "")
 
     async def doctor(self, output: Output = Output.table) -> tuple[int, str]:
-        report = await FaultSupportReport(SimpleNamespace(kube=self.kube), self).report()
+        report = await FaultSupportReport(
+            SimpleNamespace(kube=self.kube, cache=self._cache, settings=self.settings), self
+        ).report()
         operator = Mock(get=lambda *_: SimpleNamespace(content=msgspec.json.encode(report)))
         console = Console(record=True, width=300)
         code = print_support(fetch_support(operator), console, output)
@@ -79,6 +83,16 @@ async def test_equal_nodes_are_shown_once() -> None:
     assert code == 0
     assert "200 nodes: node-000, " in text
     assert_mentions(text, "192 more", "-o json", f"(Linux 6.1, agent 0.3.0) can {', '.join(FAULTS)} Every")
+
+
+async def test_a_kind_that_is_off_is_named_with_its_remedy_and_is_no_problem_of_a_node() -> None:
+    cluster = Cluster()
+    cluster.settings = Settings()
+    cluster.add("sound")
+    code, text = await cluster.doctor()
+    assert code == 0
+    assert text.count("NodeFault") == 1
+    assert_mentions(text, "NodeFault is left out", "nodeFaults.enabled")
 
 
 @pytest.mark.parametrize(
@@ -137,7 +151,8 @@ async def test_a_node_without_an_agent_can_only_lose_pods(
     cluster.add_node("bare", **node)
     found, text = await cluster.doctor()
     assert found == code
-    assert "node bare can PodFault " in text
+    assert "node bare can PodFault, NodeFault " in text
+    assert "NodeFault with action: isolate, NodeFault with action: powerOff why" in text
     assert expected in text
 
 
