@@ -27,6 +27,7 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.continuity import AGENT_WAIT_S, ContinuityTracker
 from faultlab_operator.faults.contract import ApiPass, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
+from faultlab_operator.faults.expiry import enforce_starting_deadline
 from faultlab_operator.faults.gaps import GapController, seconds_until_change
 from faultlab_operator.faults.impact import (
     describe_restarts,
@@ -88,7 +89,8 @@ FAST_POLL_S = 0.1
 ACTIVE_POLL_S = 0.5
 FOLLOW_POLL_S = 0.2
 SCHEDULE_POLL_S = 10.0
-"""The longest wait for a round, so that a change of the wall clock is noticed."""
+"""The longest wait for a round, so that a change of the wall clock is noticed. A paused fault's starting
+deadline is checked as often."""
 MAX_PROBE_AHEAD_S = 5.0
 """How long before a fault is due the network may be checked for it."""
 LOOK_UP_EVERY_S = 2.0
@@ -148,6 +150,7 @@ class FaultReconciler:
             raise BadSpec(f"{key}: {describe_validation_error(error)}") from error
         status = fault.status
         write = FaultStatusWriter(self._services, fault, self._posting)
+        await enforce_starting_deadline(fault, write, self._services.clock.now())
         refusal = self._access.find_refusal(fault)
         # Restarts and recovery are reported first, because both go on after the heal, when the stages below
         # have nothing left to do.
@@ -197,7 +200,7 @@ class FaultReconciler:
     async def _await_round(self, fault: FaultResource, write: FaultStatusWriter) -> float | None:
         """Plans or begins a recurring fault's next round, and returns the seconds until the next pass.
 
-        Returns None if the fault is paused or its schedule is refused.
+        Returns None if its schedule is refused.
         """
         try:
             wait_s = advance(fault, self._services.clock.now())
@@ -206,7 +209,7 @@ class FaultReconciler:
             return None
         await write.save()
         self._forget_gone()
-        return None if wait_s is None else min(wait_s, SCHEDULE_POLL_S)
+        return SCHEDULE_POLL_S if wait_s is None else min(wait_s, SCHEDULE_POLL_S)
 
     def _on_change(self, key: Key, _before: Object | None, now: Object | None) -> None:
         """Syncs the leases soon, so that a restarted pod comes under its fault, and a deleted fault heals, at
@@ -278,7 +281,7 @@ class FaultReconciler:
         if fault.spec.paused and not fault.spec.dry_run:
             write.condition("Selected", None, "Paused", "it begins when paused is false")
             await write.save()
-            return None
+            return SCHEDULE_POLL_S
         if needs_check(fault):
             await self._access.refresh()
         if refusal := self._access.find_refusal(fault):

@@ -323,6 +323,11 @@ class FaultStatus(_OrderedModel, Status):
     reason: str | None = Field(
         default=None, max_length=128, description="Why it is waiting or was refused, or what went wrong."
     )
+    expires_at: Time | None = Field(
+        default=None,
+        description="Set once it has had to wait: unless it has begun by then, it never does. The operator "
+        "postpones this time while the fault may go on waiting.",
+    )
     began_at: Time | None = Field(
         default=None, description="The earliest moment at which it can have acted on any pod."
     )

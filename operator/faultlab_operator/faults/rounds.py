@@ -8,11 +8,9 @@ from cronsim import CronSim, CronSimError
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.resource import MAX_ROUNDS, FaultResource, Round
-from faultlab_operator.faults.state import is_heal_requested
+from faultlab_operator.faults.state import EXPIRED, STARTING_DEADLINE, is_heal_requested
 from faultlab_operator.resources.duration import Duration
 
-STARTING_DEADLINE: Final = timedelta(seconds=30)
-"""A scheduled round that is later than this, because the operator was away, is skipped."""
 _MACROS: Final = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
@@ -44,10 +42,15 @@ def compute_next_time(schedule: str, after: datetime, origin: datetime) -> datet
 
 
 def awaits_round(fault: FaultResource) -> bool:
-    """Returns whether no round is under way and another is to come. No round follows a heal that failed."""
+    """Returns whether no round is under way and another is to come.
+
+    No round follows a heal that failed. Only a schedule's next time follows a round that expired.
+    """
     spec = fault.spec
     status = fault.status
     if (spec.schedule is None and spec.repeat is None) or spec.dry_run or is_heal_requested(fault):
+        return False
+    if spec.schedule is None and status.condition("Injected").reason == EXPIRED:
         return False
     if status.round is None:
         return True

@@ -6,7 +6,7 @@ faults, and a deleted fault ends.
 
 import logging
 from collections.abc import Callable, Iterable, Mapping
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 import msgspec
@@ -47,6 +47,13 @@ BEGIN_AT = "faultlab.dev/begin-at"
 
 HEAL_NOW = "faultlab.dev/heal"
 """The annotation whose value `now` ends the fault early. A scenario that is aborted sets it."""
+
+STARTING_DEADLINE = timedelta(seconds=60)
+"""How late a fault or a scheduled round may begin. It allows for a restart of the operator, and for its clock
+to differ from the API server's, which sets the time of creation."""
+
+EXPIRED = "Expired"
+"""The reason of a fault that did not begin in time; see `expiry`."""
 
 _MAX_BYTES_PER_NODE = MAX_BODY_BYTES * 3 // 4
 """Leaves room in a request for faults that grow, as when members join."""
@@ -113,6 +120,16 @@ def seconds_until_begin(fault: FaultResource, now: datetime) -> float:
         return 0.0
 
 
+def compute_starting_deadline(fault: FaultResource, now: datetime) -> datetime:
+    """Returns the time after which the fault, or its current round, must not begin."""
+    status = fault.status
+    if status.expires_at:
+        return parse_time(status.expires_at)
+    created = status.round_started_at or fault.metadata.creation_timestamp
+    due = parse_time(created) if created else now
+    return due + timedelta(seconds=max(0, seconds_until_begin(fault, due))) + STARTING_DEADLINE
+
+
 def is_heal_requested(fault: FaultResource) -> bool:
     """Returns whether the fault is annotated to heal now, or is being deleted."""
     return fault.metadata.annotations.get(HEAL_NOW) == "now" or bool(fault.metadata.deletion_timestamp)
@@ -152,7 +169,7 @@ def is_wanted(fault: FaultResource, now: datetime) -> bool:
     status = fault.status
     if is_finished(fault) or not status.is_true("Selected") or fault.spec.dry_run or is_heal_requested(fault):
         return False
-    return not status.heals_at or now < parse_time(status.heals_at)
+    return now < (parse_time(status.heals_at) if status.heals_at else compute_starting_deadline(fault, now))
 
 
 def check_room(

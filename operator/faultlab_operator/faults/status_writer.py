@@ -90,7 +90,7 @@ class FaultStatusWriter:
         if self.fault.scenario or reason == "Cancelled":
             return ""
         if is_transient(self.fault.kind_name, reason):
-            return "; it is tried again until it can begin, or is deleted"
+            return "; it is tried again until it begins, expires or is deleted"
         delete = f"kubectl -n {self.namespace} delete {self.fault.kind_name.lower()} {self.name}"
         return f"; to try again, delete this one first (`{delete}`) and apply it again"
 
@@ -126,7 +126,7 @@ class FaultStatusWriter:
     def _summarize(self) -> tuple[State, str | None]:
         """Returns STATE and REASON for `kubectl get`, whose columns cannot choose among conditions."""
         status = self.fault.status
-        if awaits_round(self.fault) and not status.is_false("Selected"):
+        if awaits_round(self.fault) and self.get_reason("Selected") != "BadSchedule":
             return "Paused" if self.fault.spec.paused else "Scheduled", self._find_problem_reason()
         if self.get_reason("Selected") == "Paused":
             return "Paused", None

@@ -945,6 +945,11 @@ spec:
                 maxLength: 128
                 type: string
                 description: Why it is waiting or was refused, or what went wrong.
+              expiresAt:
+                maxLength: 40
+                type: string
+                description: 'Set once it has had to wait: unless it has begun by then, it never does.
+                  The operator postpones this time while the fault may go on waiting.'
               beganAt:
                 maxLength: 40
                 type: string

@@ -639,6 +639,18 @@ spec:
                         type: string
                       maxItems: 64
                       type: array
+                    budget:
+                      maxLength: 253
+                      type: string
+                      description: 'For drain: the PodDisruptionBudget that refuses its eviction.'
+                    evictedAt:
+                      maxLength: 40
+                      type: string
+                      description: 'For drain: when its eviction was granted.'
+                    goneAt:
+                      maxLength: 40
+                      type: string
+                      description: 'For drain: when it was seen to be gone.'
                   required:
                   - namespace
                   - name
@@ -688,6 +700,11 @@ spec:
                 maxLength: 128
                 type: string
                 description: Why it is waiting or was refused, or what went wrong.
+              expiresAt:
+                maxLength: 40
+                type: string
+                description: 'Set once it has had to wait: unless it has begun by then, it never does.
+                  The operator postpones this time while the fault may go on waiting.'
               beganAt:
                 maxLength: 40
                 type: string

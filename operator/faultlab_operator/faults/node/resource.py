@@ -130,6 +130,11 @@ class HitPod(Model):
         max_length=MAX_CONTAINERS,
         description="For powerOff: the IDs of the containers that die.",
     )
+    budget: Name | None = Field(
+        default=None, description="For drain: the PodDisruptionBudget that refuses its eviction."
+    )
+    evicted_at: Time | None = Field(default=None, description="For drain: when its eviction was granted.")
+    gone_at: Time | None = Field(default=None, description="For drain: when it was seen to be gone.")
 
 
 class NodeFaultStatus(TargetedStatus):

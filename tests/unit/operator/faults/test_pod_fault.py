@@ -13,7 +13,7 @@ from faultlab_operator.errors import Refused, Unavailable
 from faultlab_operator.faults import FAULTS, continuity
 from faultlab_operator.faults.pod.workloads import RESTARTED_AT
 from faultlab_operator.faults.scope import find_scope
-from faultlab_operator.faults.state import HEAL_NOW
+from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
 from faultlab_operator.faults.target_selection import choose_now, hand_over
 
 from tests.support.sentences import assert_mentions, mentions
@@ -319,7 +319,8 @@ async def test_a_fault_that_no_policy_has_checked_needs_the_namespaces_consent(
     if label:
         await lab.kube.patch("Namespace", "", NAMESPACE, {"metadata": {"labels": {CONSENT_LABEL: "enabled"}}})
     key = lab.create("PodFault", "hit", action="delete", target=DB)
-    await lab.kube.patch(*key, {"metadata": metadata})
+    due = {BEGIN_AT: lab.clock.now().isoformat()}  # An old fault would otherwise have expired.
+    await lab.kube.patch(*key, {"metadata": {**metadata, "annotations": due}})
     await lab.step(key)
     status = await lab.step(key)
     assert bool(lab.requests) is allowed
