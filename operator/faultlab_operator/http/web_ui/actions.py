@@ -268,7 +268,17 @@ class Actions:
         return Done(text, (await self._create_scenario(manifest),))
 
     async def _create_scenario(self, manifest: Manifest) -> str:
-        """Creates the Scenario, replacing a finished one of the same name, and returns its uid."""
+        """Creates the Scenario, replacing a finished one of the same name, and returns its uid.
+
+        Raises 422 for a fault whose author an admission policy must check, as it would see only the operator.
+        """
+        for entry in manifest["spec"].get("timeline") or ():
+            kind = (entry.get("fault") or {}).get("kind")
+            if kind in FAULTS and FAULTS[kind].admission is not None:
+                raise web.HTTPUnprocessableEntity(
+                    text=f"a {kind} needs your own rights on the cluster, so this page cannot start it: use "
+                    f"`faultlab run {manifest['metadata']['name']}`\n"
+                )
         await self._delete_if_finished(get_object_key(manifest))
         created = await self._services.kube.create(manifest)
         return str(created["metadata"]["uid"])

@@ -201,6 +201,17 @@ async def test_a_scenario_of_the_library_replaces_its_last_run(
     assert kube.deleted == [("Scenario", "chaos", "short")]
 
 
+async def test_the_page_lends_nobody_the_operators_right_to_fault_nodes(
+    page: aiohttp.ClientSession, kube: FakeKube, tmp_path: Path
+) -> None:
+    spec = {"timeline": [{"at": "1s", "fault": {"kind": "NodeFault", "spec": {}}}]}
+    manifest = {"kind": "Scenario", "metadata": {"name": "lose"}, "spec": spec}
+    (tmp_path / "library" / "lose.yaml").write_text(yaml.safe_dump(manifest))
+    status, message = await refusal(page, {"action": "run", "scenario": "lose"})
+    assert (status, kube.created) == (422, [])
+    assert "faultlab run lose" in message
+
+
 async def test_a_scenario_goes_where_the_operator_serves(lab: Lab) -> None:
     settings = replace(lab.services.settings, watch_namespaces=("served",))
     lab.services = replace(lab.services, settings=settings)
