@@ -233,7 +233,8 @@ def test_a_raft_cluster_is_applied_waited_for_looked_at_and_deleted(kubectl: Kub
     kubectl("wait", "--for=jsonpath={.status.readyMembers}=5/5", "raft/r", "--timeout=40s")
     kubectl("wait", "--for=condition=MembershipSettled", "raft/r", "--timeout=20s")
     header, row = kubectl("get", "raft", "-o", "wide").splitlines()
-    shown = dict(zip(header.split(), row.split(), strict=True))
+    shown = dict(zip(header.split(), row.split(maxsplit=len(header.split()) - 1), strict=True))
+    assert all(f"r-{index}" in shown["PLACEMENT"] for index in range(5))
     assert (shown["VOTERS"], shown["LEARNERS"], shown["MEMBERSHIP"]) == ("5", "0", "AllMembersVote")
     even = '{"spec":{"replicas":4}}'
     assert "replicas must be odd" in kubectl.refusal("patch", "raft", "r", "--type=merge", "-p", even)

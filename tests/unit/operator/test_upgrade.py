@@ -42,6 +42,20 @@ LOADS_OF_0_5_0 = [
 ]
 
 
+async def test_only_a_system_of_0_6_0_is_taken_for_one_that_has_been_ready() -> None:
+    not_ready = {"type": "Ready", "status": "False", "reason": "MembersNotReady"}
+    of_today = not_ready | {"type": "SurvivesNodeLoss"}
+    cases = {"old": ([not_ready], True), "new": ([], None), "starting": ([not_ready, of_today], None)}
+    async with serving(["PaxosGroup"]) as (registry, address), client(address, cache := Cache()) as kube:
+        for name, (conditions, expected) in cases.items():
+            key = Key("PaxosGroup", NAMESPACE, name)
+            metadata = {"name": name, "namespace": NAMESPACE}
+            stored = await kube.apply({"apiVersion": API_VERSION, "kind": key.kind, "metadata": metadata})
+            await kube.patch_status(*key, {"conditions": conditions}, uid=stored["metadata"]["uid"])
+            await upgrade_resource(Mock(cache=cache, kube=kube), key)
+            assert find(registry, key.kind, name)["status"].get("hasBeenReady") is expected, name
+
+
 async def test_a_load_that_ended_under_0_5_0_returns_only_to_the_labs_own_systems() -> None:
     cache = Cache()
     async with serving(["LoadTest"]) as (registry, address), client(address, cache) as kube:

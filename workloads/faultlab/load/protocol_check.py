@@ -18,8 +18,19 @@ MAX_SILENCE_NS: Final = 3_000_000_000
 class ProtocolCheck:
     """Opens the connections of one load process and detects protocol mismatches."""
 
-    def __init__(self, connect: Connect, give_up: Callable[[str], None], clock: Callable[[], int]) -> None:
-        """`give_up` receives the reason for aborting the load; `clock` returns nanoseconds."""
+    def __init__(
+        self,
+        connect: Connect,
+        give_up: Callable[[str], None],
+        clock: Callable[[], int],
+        *,
+        allows_silence: bool = False,
+    ) -> None:
+        """`give_up` receives the reason for aborting the load; `clock` returns nanoseconds.
+
+        `allows_silence` is for a load that may start while a member is paused or hangs.
+        """
+        self._allows_silence = allows_silence
         self._connect = connect
         self._give_up = give_up
         self._clock = clock
@@ -45,7 +56,7 @@ class ProtocolCheck:
         """Gives the load up if a failed connection shows a wrong configuration, or if the member has left
         handshakes unanswered for `MAX_SILENCE_NS`.
         """
-        if not isinstance(error, Unanswered):
+        if self._allows_silence or not isinstance(error, Unanswered):
             self._silent_since.pop(member, None)
         elif self._clock() - self._silent_since.setdefault(member, self._clock()) >= MAX_SILENCE_NS:
             self._give_up(str(error))

@@ -264,7 +264,9 @@ class StoreWorker(BaseWorker):
     def _build_connect(self) -> Connect:
         """Returns the function that connects to one of the current members."""
         connect = self._given_connect or self._driver.connect(self._config, self._login)
-        return follow_pod_changes(ProtocolCheck(connect, self.give_up, self._clock).connect)
+        is_standing = not (self._config.record or self._config.held_back)
+        check = ProtocolCheck(connect, self.give_up, self._clock, allows_silence=is_standing)
+        return follow_pod_changes(check.connect)
 
     def _follow_members(self) -> None:
         """Makes the members that have a pod the load's members, unless none has one."""

@@ -17,8 +17,9 @@ from faultlab_operator.systems.locks.resource import LockComparison
 
 from tests.support.polling import until
 from tests.support.sentences import assert_mentions
-from tests.unit.operator.lab import NAMESPACE, Lab
+from tests.unit.operator.lab import NAMESPACE, WELL, Lab, resource_of
 from tests.unit.operator.loads.fake_load import LOAD_ADDRESS, SPEC, FakeLoad, phase, started
+from tests.unit.operator.machines import schedule, set_node
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]
 
@@ -196,6 +197,76 @@ async def test_a_load_that_does_not_answer_is_not_ready(lab: Lab, load: FakeLoad
     await load.stop()
     await until(lambda: lab.condition("LoadTest", "demo", "Ready")["status"] == "False")
     assert "operationsPerSecond" not in get_status(lab)
+
+
+async def test_it_does_not_claim_to_run_while_its_ready_pod_is_silent(lab: Lab, load: FakeLoad) -> None:
+    await started(lab, STANDING)
+    lab.set_pod_status("demo-load", WELL)
+    await load.stop()
+    await until(lambda: phase(lab) == "Unknown", within_s=15)
+    assert "operationsPerSecond" not in get_status(lab)
+    await load.start()
+    await until(lambda: phase(lab) == "Running")
+
+
+async def test_it_leaves_a_lost_node_and_keeps_off_it_until_it_returns(lab: Lab, load: FakeLoad) -> None:
+    await started(lab, STANDING)
+    uid = get_pod_uid(lab)
+    schedule(lab, "demo-load", "worker")
+    set_node(lab.services.cache, "worker", ready=False)
+    await assert_no_successor(lab, uid)  # It still answers.
+    await load.stop()
+    await wait_for_successor(lab, uid)
+    affinity = lab.get("Pod", "demo-load")["spec"]["affinity"]["nodeAffinity"]
+    (term,) = affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"]
+    assert term["matchFields"] == [{"key": "metadata.name", "operator": "NotIn", "values": ["worker"]}]
+
+    # No other node has taken it, so it gets a pod that may run on the one that has returned.
+    uid = get_pod_uid(lab)
+    set_node(lab.services.cache, "worker")
+    await wait_for_successor(lab, uid)
+    assert "NotIn" not in str(lab.get("Pod", "demo-load")["spec"])
+
+
+async def test_a_load_with_a_history_stays_on_a_lost_node(lab: Lab, load: FakeLoad) -> None:
+    await started(lab)
+    uid = get_pod_uid(lab)
+    schedule(lab, "demo-load", "worker")
+    set_node(lab.services.cache, "worker", ready=False)
+    await load.stop()
+    await asyncio.sleep(15)  # In virtual time.
+    assert get_pod_uid(lab) == uid
+
+
+async def test_only_a_standing_load_starts_on_a_degraded_system_that_has_been_ready(
+    lab: Lab, members: list[Any]
+) -> None:
+    def is_waiting(name: str) -> bool:
+        return lab.condition("LoadTest", name, "Ready").get("reason") == "SystemNotReady"
+
+    def is_degraded() -> bool:
+        statuses = [
+            lab.condition("RaftCluster", "demo", kind).get("status") for kind in ("Ready", "Available")
+        ]
+        return statuses == ["False", "True"]
+
+    lab.apply("RaftCluster", "demo", {})
+    await until(lambda: lab.condition("RaftCluster", "demo", "Ready").get("status") == "True")
+    await members[2].stop()
+    await until(is_degraded, within_s=15)
+    lab.apply("LoadTest", "recording", SPEC)
+    lab.apply("LoadTest", "demo", STANDING)
+    await until(lambda: get_pod_uid(lab) and is_waiting("recording"))
+
+    # A new system of the same name has never been Ready. No garbage collector runs here.
+    lab.registry.delete(resource_of("RaftCluster"), NAMESPACE, "demo")
+    for kind in ("StatefulSet", "Secret", "PersistentVolumeClaim", "Pod"):
+        for obj in lab.registry.list(resource_of(kind), NAMESPACE):
+            lab.registry.delete(resource_of(kind), NAMESPACE, obj["metadata"]["name"], grace_seconds=0)
+    lab.apply("RaftCluster", "demo", {})
+    await until(is_degraded, within_s=15)
+    lab.apply("LoadTest", "late", STANDING)
+    await until(lambda: is_waiting("late"))
 
 
 def parse_load(kind: str, **spec: Any) -> LoadTest:

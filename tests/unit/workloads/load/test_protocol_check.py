@@ -15,7 +15,7 @@ class Channel:
     def close(self) -> None: ...
 
 
-def _problems(*meetings: tuple[int, NotSent | None]) -> list[str]:
+def _problems(*meetings: tuple[int, NotSent | None], allows_silence: bool = False) -> list[str]:
     """Returns the problems that make the load give up, if a member treats its clients as given."""
     now = 0
     meeting: NotSent | None = None
@@ -26,7 +26,7 @@ def _problems(*meetings: tuple[int, NotSent | None]) -> list[str]:
             raise meeting
         return Channel()  # type: ignore[return-value]
 
-    understanding = ProtocolCheck(connect, problems.append, lambda: now)
+    understanding = ProtocolCheck(connect, problems.append, lambda: now, allows_silence=allows_silence)
     for now, meeting in meetings:  # noqa: B007
         with suppress(NotSent):
             understanding.connect(MEMBER, 1)
@@ -45,3 +45,9 @@ def test_another_protocol_is_known_at_once_and_silence_after_a_while() -> None:
 def test_what_has_let_a_client_in_may_do_what_it_likes() -> None:
     other, silent = Misconfigured("speaks HTTP"), Unanswered("hung up")
     assert _problems((0, None), (1, other), (2, silent), (9 * MAX_SILENCE_NS, silent)) == []
+
+
+def test_a_standing_load_outlasts_a_member_that_is_silent_from_its_start() -> None:
+    other, silent = Misconfigured("speaks HTTP"), Unanswered("timed out")
+    assert _problems((0, silent), (9 * MAX_SILENCE_NS, silent), allows_silence=True) == []
+    assert _problems((0, other), allows_silence=True) == ["speaks HTTP"]

@@ -1,5 +1,6 @@
 """A LockComparison's reconciler: which pods come back, and what it does with the servers' volumes."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -15,6 +16,7 @@ from faultlab_operator.systems.locks.resource import LockComparison
 from tests.support.polling import until
 from tests.support.sentences import assert_mentions
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, resource_of, running_lab
+from tests.unit.operator.machines import schedule, set_node
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]
 
@@ -103,6 +105,22 @@ async def test_a_recording_client_runs_once_whichever_operator_looks(lab: Lab, h
     await LockComparisonReconciler(lab.services).reconcile(Key(KIND, NAMESPACE, "demo"))
     assert get_uid(lab, "Pod", HOLDER) == uid
     assert_mentions(get_ready(lab)["message"], HOLDER, "kubectl replace --force")
+
+
+@pytest.mark.parametrize("spec", [STANDING, RECORDING], ids=["standing", "recording"])
+async def test_only_standing_clients_and_their_dashboard_leave_a_lost_node(
+    lab: Lab, spec: dict[str, Any]
+) -> None:
+    await start(lab, spec)
+    uids = {
+        name: get_uid(lab, "Pod", name) for name in (HOLDER, "demo-locust-0", "demo-guard-0", "demo-etcd-0")
+    }
+    for name in uids:
+        schedule(lab, name, "worker")
+    set_node(lab.services.cache, "worker", ready=False)
+    await asyncio.sleep(15)  # In virtual time.
+    moved = [name for name, uid in uids.items() if get_uid(lab, "Pod", name) not in (None, uid)]
+    assert moved == ([HOLDER, "demo-locust-0"] if spec is STANDING else [])
 
 
 async def test_an_edit_replaces_only_the_clients_that_it_concerns(lab: Lab) -> None:
