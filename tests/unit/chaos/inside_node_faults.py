@@ -28,7 +28,7 @@ from faultlab_chaos.agent.namespaces import NetworkNamespace, enter_new_network
 from faultlab_chaos.contract.wire import AGENT_PORT, InjectionState, NodeInjection
 from faultlab_chaos.errors import RequestRefused
 from faultlab_chaos.injectors.node.injector import ENABLING_VARIABLE, NodeInjector
-from faultlab_chaos.injectors.subject import TIMEOUT_S
+from faultlab_chaos.injectors.subject import NAME, TIMEOUT_S
 from faultlab_chaos.sockets import get_family, open_bound_socket
 from faultlab_chaos.tracing.attachments import read_process_state
 
@@ -186,9 +186,10 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
 async def test_an_isolated_node_reaches_only_its_pods_until_every_owner_has_healed_it(lab: Lab) -> None:
     kubelet = lab.start_kubelet()
     lab.inject(ISOLATE)
-    lab.apply(ISOLATE, owner="other")
+    long_named = replace(ISOLATE, id=NAME)
+    lab.apply(long_named, owner="other")
     lab.apply()
-    assert [(state.id, state.owner) for state in lab.active()] == [(ISOLATE.id, "other")]
+    assert [(state.id, state.owner) for state in lab.active()] == [(long_named.id, "other")]
     assert lab.has_links(LINKS_IN_A_CUT)
     assert not is_paused(kubelet)
 

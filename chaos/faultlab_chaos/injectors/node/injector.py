@@ -37,6 +37,7 @@ MAX_PODS: Final = 1024
 class _Outage:
     """An injection whose cut this agent has installed."""
 
+    label: Label
     injection: NodeInjection
     pause: Attachment | None = None
     series: int = 0
@@ -79,23 +80,24 @@ class NodeInjector:
         self._end(filter_by_owner(owner, self._read_cuts()) - wanted.keys())
         states: list[InjectionState] = []
         for table, injection in wanted.items():
+            label = Label(owner, injection.id, "", "")
             try:
-                self._inject(owner, table, injection)
+                self._inject(table, label, injection)
                 problem = self._find_problem(table)
             except ChaosError as error:
                 problem = str(error)
-            states.append(self._make_state(owner, injection.id, problem, injection.lease_ms))
+            states.append(self._make_state(table, label, problem, injection.lease_ms))
         return states
 
     def active(self) -> list[InjectionState]:
         """Returns a state for each cut that has time left, as the kernel reports it."""
-        return [
-            self._make_state(
-                cut.label.owner, cut.label.injection, self._find_problem(table), cut.remaining_ms
-            )
-            for table, cut in self._read_cuts().items()
-            if cut.label and cut.remaining_ms
-        ]
+        states: list[InjectionState] = []
+        for table, cut in self._read_cuts().items():
+            # The kernel has no room for the label of a fault with a very long name.
+            label = self._outages[table].label if table in self._outages else cut.label
+            if label and cut.remaining_ms:
+                states.append(self._make_state(table, label, self._find_problem(table), cut.remaining_ms))
+        return states
 
     def leftovers(self) -> list[Leftover]:
         """Finds the cuts that this agent does not renew, and a stray tracer of the kubelet."""
@@ -125,13 +127,13 @@ class NodeInjector:
             outage.release()
         self._attacher.close()
 
-    def _inject(self, owner: str, table: str, injection: NodeInjection) -> None:
+    def _inject(self, table: str, label: Label, injection: NodeInjection) -> None:
         """Pauses the kubelet, cuts the node off and kills the containers, or renews all that.
 
         In this order no container is restarted, and no peer sees a connection close. If the kubelet cannot be
         paused, nothing begins, but an existing cut is renewed. Raises ChaosError.
         """
-        outage = self._outages.get(table) or _Outage(injection)
+        outage = self._outages.get(table) or _Outage(label, injection)
         outage.injection = injection
         try:
             if injection.power_off:
@@ -141,7 +143,6 @@ class NodeInjector:
             if table in self._outages:
                 with open_cuts() as cuts:
                     addresses = sorted({LEASE_KEY, *injection.pod_addresses})
-                    label = Label(owner, injection.id, "", "")
                     cuts.cut(table, label, addresses, injection.lease_ms, exists=True)
         if injection.power_off:
             # At every renewal: the runtime may finish a start that the kubelet asked for before its pause.
@@ -172,11 +173,12 @@ class NodeInjector:
         alive = self._finder.list_pod_processes(outage.injection.killed_pods)
         return f"process {alive[0]} of a killed pod is still alive" if alive else ""
 
-    def _make_state(self, owner: str, injection_id: str, problem: str, lease_ms: int) -> InjectionState:
+    def _make_state(self, table: str, label: Label, problem: str, lease_ms: int) -> InjectionState:
         """Builds an injection's state, which counts as applied if `problem` is empty."""
-        outage = self._outages.get(make_table_name(owner, injection_id))
-        series = outage.series if outage else 0
-        return InjectionState(injection_id, owner, WHOLE_NODE, not problem, problem, lease_ms, series=series)
+        series = self._outages[table].series if table in self._outages else 0
+        return InjectionState(
+            label.injection, label.owner, WHOLE_NODE, not problem, problem, lease_ms, series=series
+        )
 
     def _read_cuts(self) -> dict[str, InstalledPartition]:
         """Returns the node's cuts by table, including expired ones. A kernel without nftables has none."""
