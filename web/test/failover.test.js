@@ -65,3 +65,12 @@ test("each lock has its own line, and its own label for a late write", () => {
   const writes = [mark(60_000, "StaleWrite", "guard", { lock: "redlock", accepted: true }), mark(60_001, "StaleWrite", "guard", { lock: "etcd", accepted: false })];
   assert.deepEqual(getTexts(locks, ...writes), ["redlock: late write accepted", "etcd: late write refused"]);
 });
+
+test("a lost machine is named, with or without a fault", () => {
+  const members = [{ name: "a", node: "m1" }, { name: "b", node: "m2" }];
+  const system = { ...raft, type: "system", atMs: 0, leader: "a", members };
+  const off = { type: "fault", atMs: 1, id: "f", kind: "NodeFault", nodes: ["m1"], makes: "powered off", beganMs: 100_000 };
+  assert.deepEqual(getTexts(system, system, off), ["Node fault: machine m1 is powered off; a was the leader"]);
+  const losses = ["m1", "m2"].map((node) => mark(100_000, "NodeLost", undefined, { node, loss: "silent" }));
+  assert.deepEqual(getTexts(system, ...losses), ["m1", "m2"].map((node) => `Machine ${node}: none of its members answers`));
+});

@@ -31,7 +31,7 @@ test("a bridge is named", () => {
 
 test("a pause before a write strikes each member from its own onset, and a kill is not a pause", () => {
   const fault = { makes: "paused", timing: "just before a write", members: ["a", "b"], onsets: [{ member: "a", beganMs: 5 }] };
-  assert.deepEqual([affectsMember(fault, "a", 4), affectsMember(fault, "a", 5), affectsMember(fault, "b", 9)], [false, true, false]);
+  assert.deepEqual([affectsMember(fault, { name: "a" }, 4), affectsMember(fault, { name: "a" }, 5), affectsMember(fault, { name: "b" }, 9)], [false, true, false]);
   assert.equal(describeFault(fault), "a and b are paused just before a write");
   assert.equal(describeFault({ makes: "killed", members: ["a"], does: "stops a" }), "a is killed");
 });

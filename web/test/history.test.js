@@ -32,7 +32,7 @@ test("the leader changes during the cut", () => {
   const before = history.getStateAt(fault.beganMs - 1).systems.get(SYSTEM).leader;
   const during = history.getStateAt(fault.endedMs - 1);
   assert.notEqual(during.systems.get(SYSTEM).leader, before);
-  assert.equal(findActiveFaults(during, SYSTEM).length, 1);
+  assert.equal(findActiveFaults(during).length, 1);
   const lane = history.lanes.get(makeLaneKey(SYSTEM, before));
   assert.ok(lane.some((span) => span.leads && span.toMs > fault.beganMs && span.toMs < fault.endedMs));
 });

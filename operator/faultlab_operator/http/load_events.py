@@ -165,8 +165,11 @@ def filter_for_system(system: str, change: Change) -> Change | None:
 def _may_affect(system: str, fault: Fault) -> bool:
     """Returns whether the fault may affect the system.
 
-    A fault without a system may hit any pod of its namespace. The load keeps it if it hits a member.
+    A fault on machines may hit any pod, and another fault without a system any pod of its namespace. The load
+    keeps it if it hits a member.
     """
+    if fault.nodes:
+        return True
     if fault.system is not None:
         return fault.system == system
     return fault.id.split("/")[1] == system.split("/")[1]

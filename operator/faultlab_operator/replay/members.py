@@ -5,8 +5,8 @@ from typing import Any, Final
 
 import msgspec
 
-from faultlab.contract.facts import facts_of
-from faultlab.contract.facts.common import Campaign, ReplicaState
+from faultlab.contract.facts import facts_of, with_facts
+from faultlab.contract.facts.common import Campaign, Machine, ReplicaState
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView, RunEvent
 from faultlab.contract.web_ui import Holds, LogEnds, Spread, System, Tick
@@ -45,6 +45,7 @@ class MemberTracker:
         self._system_by_member = map_members_to_systems(record)
         self._workloads = record.workloads
         self._absent: set[str] = set()
+        self._machines: dict[str, Machine] = {}
         self._views: dict[str, dict[str, MemberView]] = {name: {} for name in record.members}
         for member, name in self._system_by_member.items():
             self._views[name][member] = MemberView(member, False)
@@ -68,8 +69,14 @@ class MemberTracker:
         joins_and_leaves = [
             event for event in select_joins_and_leaves(events) if event.subject in self._system_by_member
         ]
+        machine_events = [
+            msgspec.structs.replace(event, subject=member)
+            for event, machine in with_facts(events, Machine)
+            for member in machine.members
+            if member in self._system_by_member
+        ]
         reported = sorted(
-            [*reported, *self._infer_start_events(events), *joins_and_leaves],
+            [*reported, *self._infer_start_events(events), *joins_and_leaves, *machine_events],
             key=lambda event: event.wall_time,
         )
         self._absent = find_absent_pods(joins_and_leaves)
@@ -78,6 +85,9 @@ class MemberTracker:
         for at_ms, member, event in self._merge_timeline(reported):
             name = self._system_by_member[member]
             if event is None:
+                yield self._build_document(name, at_ms, name in systems_with_leader)
+            elif machine := facts_of(event, Machine):
+                self._machines[member] = machine
                 yield self._build_document(name, at_ms, name in systems_with_leader)
             elif event.source == "scenario":
                 if event.type == JOINED:
@@ -149,9 +159,9 @@ class MemberTracker:
         key = Key(kind, namespace, system_name)
         placements = self._placements[name]
         document = build_system_document(
-            key, at_ms, views, placements, ready=False, workloads=self._workloads
+            key, at_ms, views, placements, ready=False, workloads=self._workloads, machines=self._machines
         )
-        absent = [view.name for view in views.values() if not view.reachable]
+        absent = [member.name for member in document.members if not member.reachable]
         ready = document.leader is not None if has_leader_role else not absent
         # Without a leader the page says so itself; without any member the system is still starting.
         is_counted = len(absent) > MAX_NAMED_ABSENT and absent[0] in self._workloads

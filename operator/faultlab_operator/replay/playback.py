@@ -216,7 +216,8 @@ def iter_fault_documents(run: RecordedRun, fault: FaultRecord) -> Iterator[Fault
         yield document
         return
     ends_ms = None if parsed is None else injected_ms + round(parsed.spec.lasts.ms)
-    if fault.replacement is not None:  # It lasts until the successors are Ready.
+    # A replacement lasts until the successors are Ready, and an outside fault as long as its effect.
+    if fault.replacement is not None or fault.opened_at is not None:
         ends_ms = parse_unix_ms(fault.healed_at)
     fields: dict[str, Any] = {"began_ms": began_ms, "ends_ms": ends_ms, "phase": "standing"}
     yield msgspec.structs.replace(document, at_ms=began_ms, **fields)
@@ -273,6 +274,7 @@ def _build_base_fault_document(run: RecordedRun, fault: FaultRecord, parsed: Fau
         message=fault.message,
         onsets=onsets if fault.when else None,
         timing=describe_failpoint(fault.when, fault.nth) if fault.when else "",
+        nodes=fault.nodes,
     )
 
 

@@ -7,6 +7,7 @@ from typing import Any, Literal
 import msgspec
 from pydantic import ValidationError
 
+from faultlab.contract.facts.common import Machine
 from faultlab.contract.run import CutEdge, MemberView, VerdictDocument, find_leader
 from faultlab.contract.web_ui import REPLICA_FIELDS, Bundle, CheckResult, Edge, Member, Run, System, Tile
 from faultlab.contract.web_ui.drawing import Drawing
@@ -46,11 +47,17 @@ def build_system_document(
     keys: bool = False,
     drawing: Drawing | None = None,
     workloads: Mapping[str, str] = MappingProxyType({}),
+    machines: Mapping[str, Machine] = MappingProxyType({}),
 ) -> System:
     """Returns a system's document with its members, leader and highest term.
 
     `message` is kept only if the system is not ready.
     """
+    absent = {name for name, machine in machines.items() if name in machine.absent}
+    views = {
+        name: msgspec.structs.replace(view, reachable=False) if name in absent else view
+        for name, view in views.items()
+    }
     terms = [view.status.term for view in views.values() if view.status is not None and view.status.term]
     return System(
         at_ms=at_ms,
@@ -62,7 +69,9 @@ def build_system_document(
         leader=find_leader(views),
         term=max(terms, default=None),
         members=tuple(
-            _build_member_document(view, placements.get(name), workloads.get(name))
+            _add_machine(
+                _build_member_document(view, placements.get(name), workloads.get(name)), machines.get(name)
+            )
             for name, view in views.items()
         ),
         message="" if ready else message,
@@ -89,6 +98,12 @@ def _build_member_document(view: MemberView, placement: Place | None, workload: 
         status.version or None,
         workload,
     )
+
+
+def _add_machine(member: Member, machine: Machine | None) -> Member:
+    if machine is None:
+        return member
+    return msgspec.structs.replace(member, node=machine.node, zone=machine.zone, node_loss=machine.loss)
 
 
 def get_placements(manifest: Mapping[str, Any]) -> Mapping[str, Place]:

@@ -106,6 +106,7 @@ def render_report(
         "tables": sections.render_tables((*verdict.tables, *build_traffic_tables(verdict))),
         "checks": checks,
         "faults": sections.render_faults(verdict.faults, run.record, run.events),
+        "machines": pods.build_machine_rows(run.events),
         "workloads": pods.build_workload_rows(run.record, run.events),
         "events": sections.render_event_list(run.events, run.record.members),
         "phases": sections.build_phase_rows(run.record.phases),

@@ -2,9 +2,11 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from itertools import chain
+from itertools import chain, groupby
 from typing import Final, Literal, NamedTuple
 
+from faultlab.contract.facts import with_facts
+from faultlab.contract.facts.common import Machine
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.text import format_count
 from faultlab_operator.common.edges import SourcesByTarget, collect_endpoints, group_sources_by_target
@@ -116,6 +118,19 @@ def list_members_during(fault: FaultRecord, record: RunRecord, events: Sequence[
     """Returns the members of all systems, without the pods that were absent at the fault's onset."""
     absent = find_absent_pods(events, fault.onset or "")
     return [member for member in map_members_to_systems(record) if member not in absent]
+
+
+def build_machine_rows(events: Sequence[RunEvent]) -> list[tuple[str, str, str]]:
+    """Returns each member's name, node and zone, sorted by node. One that moved has its nodes in order."""
+    places: dict[str, list[tuple[str, str]]] = {}
+    for _, machine in with_facts(events, Machine):
+        for member in machine.members:
+            places.setdefault(member, []).append((machine.node, machine.zone or "–"))
+    rows = []
+    for member in sorted(places, key=lambda member: places[member][0]):
+        nodes, zones = zip(*(place for place, _ in groupby(places[member])), strict=True)
+        rows.append((member, ", then ".join(nodes), ", then ".join(zones)))
+    return rows
 
 
 def build_workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[tuple[str, ...]]:

@@ -11,6 +11,9 @@ export interface Member {
   part?: string;
   version?: string;
   workload?: string;
+  node?: string;
+  zone?: string;
+  nodeLoss?: "silent" | "notReady";
 }
 
 interface Timestamped {
@@ -90,6 +93,7 @@ export interface Fault extends Timestamped {
   makes?: string;
   edges?: Edge[];
   bundles?: Bundle[];
+  nodes?: string[];
   onsets?: { member: string; beganMs: number }[];
   timing?: string;
   beganMs?: number;

@@ -1,10 +1,11 @@
 /** What the chart at the top of Locust's Faults tab shows: its time range, its lines and its labels. Pure. */
 
 import type { Mark, System } from "./contract.ts";
-import { describeFault, getShortLabels } from "./faults.ts";
+import { affectsMember, describeFault, getShortLabels } from "./faults.ts";
 import type { PastFault } from "./faults.ts";
 import { formatCount, formatDuration, humanize } from "./format.ts";
 import type { History } from "./history.ts";
+import { LOSSES } from "./machines.ts";
 
 export const LOAD = "load";
 export const SECOND_MS = 1000;
@@ -69,19 +70,20 @@ function describeEffect(fault: PastFault, history: History, system?: System): st
   const { members = [], beganMs = 0 } = fault;
   const servers = system?.members?.filter(({ part, place }) => part && place === "server") ?? [];
   const hit = servers.filter(({ name }) => members.includes(name));
-  if (hit.length > 1 && hit.length === members.length) {
+  if (!fault.nodes && hit.length > 1 && hit.length === members.length) {
     const counts = [...new Set(hit.map(({ part }) => part))].map((lock) =>
       `${[hit, servers].map((group) => group.filter(({ part }) => part === lock).length).join(" of ")} ${lock} servers`);
     const effect = getShortLabels(fault).at(-1);
     return `${counts.join(" and ")} ${effect === "cut" ? "are cut off" : `(${effect})`}`;
   }
   // A leader with a title of its own, such as that of a directory, may not be the one that serves the clients.
-  const leader = system?.drawing?.titles?.leads ? undefined : history.getStateAt(beganMs).systems.get(system?.id ?? "")?.leader;
-  return describeFault(fault, system) + (leader && members.includes(leader) ? `; ${leader} was the leader` : "");
+  const then = system?.drawing?.titles?.leads ? undefined : history.getStateAt(beganMs).systems.get(system?.id ?? "");
+  const leader = then?.members?.find(({ name }) => name === then.leader);
+  return describeFault(fault, system) + (leader && affectsMember(fault, leader, Infinity) ? `; ${leader.name} was the leader` : "");
 }
 
 /** Returns what marks must have in common to share a label. */
-const getTopic = ({ event, facts }: Mark): string => `${event} ${facts?.lock} ${facts?.accepted}`;
+const getTopic = ({ event, facts }: Mark): string => `${event} ${facts?.lock} ${facts?.accepted} ${facts?.node} ${facts?.loss}`;
 
 /** Returns the label of marks with one topic, or undefined if the chart leaves them out. */
 function describeBurst(burst: [Mark, ...Mark[]], system?: System): Pick<Label, "kind" | "text"> | undefined {
@@ -98,6 +100,8 @@ function describeBurst(burst: [Mark, ...Mark[]], system?: System): Pick<Label, "
     return { kind: facts?.accepted ? "alarm" : "note", text: `${facts?.lock}: late write ${facts?.accepted ? "accepted" : "refused"}${times}` };
   }
   if (event === "Overlap") return { kind: "alarm", text: `${facts?.lock}: two holders at once${times}` };
+  if (event === "NodeLost") return { kind: "alarm", text: `Machine ${facts?.node}: ${LOSSES[facts?.loss as keyof typeof LOSSES]}` };
+  if (event === "NodeBack") return { kind: "note", text: `Machine ${facts?.node} is back` };
   if (weight === "alarm") return { kind: "alarm", text: message };
   if (event === "CureApplied") return { kind: "note", text: `The mitigator acts${facts?.cure ? `: ${facts.cure}` : ""}` };
   return of === LOAD ? { kind: "note", text: message } : undefined;

@@ -1,6 +1,6 @@
 /** Describes faults in plain English. Pure. */
 
-import type { Edge, Fault, System } from "./contract.ts";
+import type { Edge, Fault, Member, System } from "./contract.ts";
 import { getEdges, makeEdgeKey } from "./geometry.ts";
 import { humanize } from "./format.ts";
 import { describeByWorkload } from "./workloads.ts";
@@ -15,10 +15,10 @@ const MAX_NAMES = 4;
 const SELF_EXPLANATORY_EFFECTS = new Set(["paused", "killed", "lying", "deleted", "evicted"]);
 
 /** Lists names in a sentence. Too many names are counted by workload, or else cut short. */
-function formatNames(names: readonly string[], system?: System): string {
+export function formatNames(names: readonly string[], system?: System, maxNames = MAX_NAMES): string {
   const byWorkload = names.length > MAX_NAMES && describeByWorkload(names, system?.members);
   if (byWorkload) return byWorkload;
-  const listed = names.length > MAX_NAMES ? [...names.slice(0, MAX_NAMES - 1), `${names.length - MAX_NAMES + 1} more`] : names;
+  const listed = names.length > maxNames ? [...names.slice(0, maxNames - 1), `${names.length - maxNames + 1} more`] : names;
   return listed.length < 2 ? listed.join() : `${listed.slice(0, -1).join(", ")} and ${listed.at(-1)}`;
 }
 
@@ -42,13 +42,20 @@ function findOtherSide(fault: Fault): string[] {
 }
 
 /** Returns whether the fault acts on the member at `atMs`. A fault with a trigger reaches each member at a different time. */
-export const affectsMember = ({ members, onsets }: Fault, member: string, atMs: number): boolean =>
-  onsets ? onsets.some((onset) => onset.member === member && onset.beganMs <= atMs) : !!members?.includes(member);
+export function affectsMember({ members, onsets, nodes, makes }: Fault, { name, node }: Member, atMs: number): boolean {
+  // A member that has moved to another machine is out of the fault's reach.
+  if (makes && nodes && node) return nodes.includes(node);
+  return onsets ? onsets.some((onset) => onset.member === name && onset.beganMs <= atMs) : !!members?.includes(name);
+}
+
+/** Returns `machine a is` or `machines a and b are`. */
+const formatMachines = (nodes: readonly string[]): string => (nodes.length > 1 ? `machines ${formatNames(nodes)} are` : `machine ${nodes[0]} is`);
 
 /** Describes a fault in one phrase. A bridge appears in no cut edge, so only the members of `currentSystem` reveal it. */
 export function describeFault(fault: PastFault, currentSystem?: System): string {
   const system = fault.among ?? currentSystem;
-  const { members = [], makes } = fault;
+  const { members = [], makes, nodes } = fault;
+  if (nodes && makes) return `${formatMachines(nodes)} ${makes}`;
   const verb = members.length > 1 ? "are" : "is";
   if (members.length && SELF_EXPLANATORY_EFFECTS.has(makes ?? "")) return `${formatNames(members, system)} ${verb} ${makes}${fault.timing ? ` ${fault.timing}` : ""}`;
   const others = members.length && !makes ? getOtherSide(fault) : [];
@@ -67,7 +74,8 @@ export function describeFault(fault: PastFault, currentSystem?: System): string 
 
 /** Describes the end of a fault, in words that cannot be mistaken for its beginning. */
 export function describeHeal(fault: PastFault, currentSystem?: System): string {
-  const { members = [], makes = "", kind } = fault;
+  const { members = [], makes = "", kind, nodes } = fault;
+  if (nodes && makes) return `Healed: ${formatMachines(nodes)} no longer ${makes}`;
   const subject = formatNames(members, fault.among ?? currentSystem);
   const verb = members.length > 1 ? "are" : "is";
   const edges = getEdges(fault);
@@ -85,8 +93,8 @@ export function describeHeal(fault: PastFault, currentSystem?: System): string {
 export function getShortLabels(fault: Fault, system?: System): string[] {
   const [{ makes, kind }, edges] = [fault, getEdges(fault)];
   // A pod that belongs to one part of its system is known without the system's name.
-  const members = (fault.members ?? []).map((name) => (system?.members?.find((member) => member.name === name)?.part ? name.replace(`${system.name}-`, "") : name));
+  const members = fault.nodes ?? (fault.members ?? []).map((name) => (system?.members?.find((member) => member.name === name)?.part ? name.replace(`${system.name}-`, "") : name));
   const effect = makes ?? (edges.length ? describeLinks(edges) : humanize(kind));
-  if (members.length > MAX_NAMES) return [`${formatNames(members)}: ${effect}`, `${members.length} pods: ${effect}`, effect];
+  if (members.length > MAX_NAMES) return [`${formatNames(members)}: ${effect}`, `${members.length} ${fault.nodes ? "machines" : "pods"}: ${effect}`, effect];
   return members.length ? [`${formatNames(members)}: ${effect}`, effect] : [effect];
 }

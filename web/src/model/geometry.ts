@@ -64,6 +64,45 @@ export function layOutRing(members: number, clients: number, width: number, marg
   return { members: ring, clients: clientPositions, radius, height };
 }
 
+/**
+ * Lays out a box for each machine, from top to bottom. `sizes` has the number of members in each.
+ *
+ * A line of one or two members keeps the outline of a ring, so that no link runs through a third member.
+ */
+export function layOutMachines(sizes: readonly number[], clients: number, width: number): Layout & { boxes: Box[] } {
+  const [titleHeight, lineHeight, gap, minStep, radius] = [18, 118, 14, 84, 21];
+  const isWide = width >= MIN_WIDE_WIDTH;
+  const left = clients && isWide ? 140 : 1;
+  // Before the page is laid out there is no width yet.
+  const inner = Math.max(minStep, width - left - 1);
+  const columns = sizes.length > 3 && inner >= MIN_WIDE_WIDTH && sizes.every((size) => size === 1) ? 2 : 1;
+  const perLine = Math.floor(inner / minStep);
+  const members: Point[] = [];
+  const boxes: Box[] = [];
+  let y = clients && !isWide ? 78 : 10;
+  for (let first = 0; first < sizes.length; first += columns) {
+    const row = sizes.slice(first, first + columns);
+    const count = row.reduce((sum, size) => sum + size);
+    const isOuter = first === 0 || first + columns >= sizes.length;
+    const lines = Math.ceil(count / perLine);
+    const inLine = Math.ceil(count / lines);
+    for (let index = 0; index < count; index++) {
+      let fraction = ((index % inLine) + 0.5) / inLine;
+      if (count === 2) fraction = 0.5 + (index ? 1 : -1) * (isOuter ? 0.19 : 0.34);
+      else if (count === 1 && !isOuter) fraction = 0.16;
+      members.push({ x: left + inner * fraction, y: y + titleHeight + lineHeight * Math.floor(index / inLine) + radius + 26 });
+    }
+    const [boxWidth, height] = [(inner + gap) / row.length - gap, titleHeight + lineHeight * lines];
+    boxes.push(...row.map((_, column) => ({ x: left + column * (boxWidth + gap), y, width: boxWidth, height })));
+    y += height + gap;
+  }
+  const clientPositions = Array.from({ length: clients }, (_, index) => {
+    const fraction = (index + 1) / (clients + 1);
+    return isWide ? { x: 62, y: y * fraction } : { x: width * fraction, y: 36 };
+  });
+  return { members, clients: clientPositions, radius, height: y, boxes };
+}
+
 /** Returns the point that is `distance` from `a` in the direction of `b`. */
 export function moveTowards(a: Point, b: Point, distance: number): Point {
   const length = Math.hypot(b.x - a.x, b.y - a.y) || 1;

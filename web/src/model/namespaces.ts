@@ -1,6 +1,7 @@
 /** Restricts the page to one namespace or one system of the lab, or shows all of them. Pure. */
 
 import type { Change, Fault, Holds, Load, Run, Spread, System } from "./contract.ts";
+import { hitsMachineOf } from "./machines.ts";
 import { findParents } from "./nesting.ts";
 import { applyChange, EMPTY } from "./state.ts";
 
@@ -63,6 +64,7 @@ export class Scope {
   /** A fault that selects pods by their labels names no system, so its members tell. */
   #concernsSystem(document: Namespaced): boolean {
     if (document.type !== "fault") return this.#belongsToSystem(document.id);
+    if ([...this.lab.systems.values()].some((system) => system.name === this.system && hitsMachineOf(document, system))) return true;
     if (document.system) return this.#belongsToSystem(document.system);
     return [...this.lab.systems.values()].some(({ name, members }) => name === this.system && members?.some((member) => document.members?.includes(member.name)));
   }
@@ -73,10 +75,10 @@ export class Scope {
     return systems.some((system) => [system, this.parents.get(system)].some((owner) => owner?.split("/")[2] === this.system));
   }
 
-  /** A fault also belongs to the namespace of the system that it hits. */
+  /** A fault also belongs to the namespace of the system that it hits, and a fault on machines to every namespace. */
   #includes(document: Namespaced): boolean {
     if (document.type === "run") return this.#includesNamespace(document.namespace);
-    return this.#includesNamespace(getNamespace(document.id)) || (document.type === "fault" && getNamespace(document.system) === this.only);
+    return this.#includesNamespace(getNamespace(document.id)) || (document.type === "fault" && (!!document.nodes || getNamespace(document.system) === this.only));
   }
 
   #includesNamespace(namespace?: string): boolean {

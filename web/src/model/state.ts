@@ -110,12 +110,8 @@ export function describeLeadership({ leader, members, drawing, term: highest }: 
   return template.replace("{leader}", leader).replace("{term}", String(term ?? 0));
 }
 
-/** Returns the faults that are in effect, optionally only those of one system. */
-export function findActiveFaults(state: State, system?: string): Fault[] {
-  return [...state.faults.values()].filter(
-    (fault) => fault.phase === "standing" && (system === undefined || fault.system === system),
-  );
-}
+/** Returns the faults that are in effect. */
+export const findActiveFaults = (state: State): Fault[] => [...state.faults.values()].filter((fault) => fault.phase === "standing");
 
 /** Returns whether the members report terms, which they do only in a system that elects a leader. */
 export const hasTerms = (system: System): boolean => !!system.members?.some((member) => member.term !== undefined);

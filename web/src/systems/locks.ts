@@ -4,6 +4,7 @@ import { findRecentOverlaps } from "../model/state.ts";
 import { drawBoard } from "./locks/board.ts";
 import { buildLockRows, getPodLabel, tallyMark } from "./locks/model.ts";
 import type { Tallies } from "./locks/model.ts";
+import { stripSystemName } from "./picture.ts";
 import type { Picture } from "./picture.ts";
 
 const MIN_WIDTH_FOR_LONG_NAMES = 640;
@@ -13,8 +14,9 @@ const LEASE_STEP_MS = 100;
 export const locks: Picture<Tallies> = {
   memory: { create: () => new Map(), record: tallyMark },
 
-  // The row's title says the rest.
   getName(system, member, width) {
+    if (system.members?.some(({ node }) => node)) return stripSystemName(system, member.name);
+    // The row's title says the rest.
     const label = getPodLabel({ system }, member);
     return width > MIN_WIDTH_FOR_LONG_NAMES ? label : label.replace("server ", "");
   },

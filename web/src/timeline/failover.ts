@@ -6,6 +6,9 @@ import { chooseRange, groupLoads, listLabels, SECOND_MS } from "../model/failove
 import type { Label } from "../model/failover.ts";
 import { formatTime } from "../model/format.ts";
 import type { History } from "../model/history.ts";
+import { groupByMachine } from "../model/machines.ts";
+import { findActiveFaults } from "../model/state.ts";
+import { drawLostMachines } from "../topology/machines.ts";
 import { onColourSchemeChange } from "../ui/colours.ts";
 import { el, getRemPx, renderIfChanged, setText } from "../ui/dom.ts";
 import { measureText } from "../ui/text.ts";
@@ -20,8 +23,9 @@ export class FailoverChart {
   readonly #heading = el("h2");
   readonly #legend = el("p", { class: "legend" });
   readonly #labels = el("ol", { "aria-label": "Faults and new leaders" });
+  readonly #lostMachines = el("ul", { class: "faults lost-machines" });
   readonly #plot = el("div");
-  readonly root = el("section", { class: "card failover" }, el("header", {}, this.#heading, this.#legend), el("div", {}, this.#labels, this.#plot));
+  readonly root = el("section", { class: "card failover" }, el("header", {}, this.#heading, this.#legend), this.#lostMachines, el("div", {}, this.#labels, this.#plot));
   #chart: Chart | undefined;
 
   constructor(private readonly history: History) {
@@ -34,6 +38,8 @@ export class FailoverChart {
     const [system] = history.systems.values();
     const groups = groupLoads(system);
     setText(this.#heading, `Operations per second${system ? ` on ${system.kind} ${system.name}` : ""}`);
+    const lost = drawLostMachines(groupByMachine(system?.members ?? [], findActiveFaults(history.latest)));
+    renderIfChanged(this.#lostMachines, lost.map((item) => item.textContent).join(), () => lost);
     renderIfChanged(this.#plot, [...groups.keys()].join(), () => [this.#createChart([...groups.keys()])]);
     const [fromMs, toMs] = chooseRange(history, firstMs, endMs);
     const [firstSecond, lastSecond] = [Math.ceil(fromMs / SECOND_MS), Math.floor(endMs / SECOND_MS) - 1];

@@ -189,7 +189,7 @@ export class Timeline {
     return {
       fromMs, toMs, endMs, lanes, labels: (fault) => [this.#describeFault(fault), ...getShortLabels(fault, history.systems.get(fault.system ?? ""))],
       phases: findCurrentRun(history.latest)?.phases ?? [],
-      faults: [...history.faults.values()].filter((fault) => (fault.endedMs ?? Infinity) >= sinceMs && (!this.#selectedSystem || !fault.system || ids.has(fault.system))),
+      faults: [...history.faults.values()].filter((fault) => (fault.endedMs ?? Infinity) >= sinceMs && (!this.#selectedSystem || !fault.system || !!fault.nodes || ids.has(fault.system))),
       marks: history.marks.filter((mark) => mark.atMs >= firstMs && mark.atMs <= toMs
         && (!this.#selectedSystem || !history.systems.has(mark.of ?? "") || mark.of === this.#selectedSystem)),
     };

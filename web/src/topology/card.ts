@@ -5,6 +5,7 @@ import type { Key, System } from "../model/contract.ts";
 import { describeFault } from "../model/faults.ts";
 import { isLeader } from "../model/history.ts";
 import type { History } from "../model/history.ts";
+import { concernsSystem, groupByMachine, hitsMachineOf } from "../model/machines.ts";
 import { getNamespace } from "../model/namespaces.ts";
 import { hasTerms, describeLeadership, findActiveFaults } from "../model/state.ts";
 import type { State } from "../model/state.ts";
@@ -15,6 +16,7 @@ import { PICTURES } from "../systems/table.ts";
 import { el, setText, setAttribute, renderIfChanged } from "../ui/dom.ts";
 import { getHelp, buildLegend } from "./legend.ts";
 import { LOGS_HELP, buildLogsPanel } from "./logs.ts";
+import { describeMachine, drawLostMachines } from "./machines.ts";
 import { MemoryTracker } from "./memory.ts";
 import { Topology } from "./topology.ts";
 import type { Selection } from "./topology.ts";
@@ -48,6 +50,9 @@ export class SystemCard {
   readonly #status = el("p", { class: "status" });
   readonly #gone = el("p", { class: "hint last", hidden: true }, "As it was at the end of the run. It is no longer running.");
   readonly #faults = el("ul", { class: "faults" });
+  readonly #lostMachines = el("ul", { class: "faults lost-machines" });
+  /** For a picture that does not show the machines. */
+  readonly #machines = el("ul", { class: "machines", "aria-label": "Machines" });
   readonly #legend = el("p", { class: "legend" });
   readonly #state = el("div", { class: "shared" });
   readonly #logs = el("div", { class: "shared member-logs" });
@@ -60,13 +65,13 @@ export class SystemCard {
     this.#memory = new MemoryTracker(id, this.#picture.memory);
     this.topology = new Topology(id, this.#picture, onSelect);
     this.#workloads = new Workloads(id, onSelect);
-    const members = [el("div", { class: "members" }, this.topology.root, this.#logs), this.#workloads.root, this.#legend, this.nested, this.#state, this.#panel];
+    const members = [el("div", { class: "members" }, this.topology.root, this.#logs), this.#workloads.root, this.#legend, this.#machines, this.nested, this.#state, this.#panel];
     const body = this.#picture.getOverview
       ? [this.#overview, el("details", { class: "pods-of-system" }, el("summary", {}, this.#picture.membersTitle ?? "The pods and their faults"), ...members)]
       : members;
     this.root = el(
       "section", { class: `card system${drawing?.picture ? ` picture-${drawing.picture}` : ""}`, "aria-label": `${name} in ${getNamespace(id)}` },
-      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${getNamespace(id)}`)), this.#status), this.#gone, this.#faults,
+      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${getNamespace(id)}`)), this.#status), this.#gone, this.#faults, this.#lostMachines,
       ...body, el("footer", {}, this.#help, this.#load),
     );
   }
@@ -83,13 +88,13 @@ export class SystemCard {
       system, state, history, range, atMs, members: system.members ?? [], reported: state.logs.get(id) ?? {},
       memory: this.#memory.getAt(history.marks, state.goneMs.get(id) ?? 0, atMs),
       // A lock's servers may be a system of their own, and a fault on either system affects both.
-      faults: findActiveFaults(state).filter((fault) => getNamespace(fault.system) === getNamespace(id)),
+      faults: findActiveFaults(state).filter((fault) => getNamespace(fault.system) === getNamespace(id) || hitsMachineOf(fault, system)),
     };
     const defaultAlarms = describeStaleLeaders(scene);
     const alarms = this.#picture.getAlarms?.(scene, defaultAlarms) ?? defaultAlarms;
     setText(this.#status, alarms.join(", ") || (this.#picture.getOverview ? describeReadiness(system) : describeStatus(system)));
     setAttribute(this.#status, "class", `status${!alarms.length && (system.leader || system.ready) ? "" : " bad"}`);
-    const faults = findActiveFaults(state, id);
+    const faults = scene.faults.filter((fault) => concernsSystem(fault, system));
     renderIfChanged(this.#faults, JSON.stringify([faults.map((fault) => fault.id), Math.floor(atMs / 1000)]), () =>
       faults.map((fault) => {
         const remaining = fault.endsMs && fault.endsMs > atMs ? `, ${formatDuration(fault.endsMs - atMs)} left` : "";
@@ -100,6 +105,11 @@ export class SystemCard {
     this.#load.hidden = !page || isGone;
     if (page) setAttribute(this.#load, "href", `${page}?tab=faults`);
     const isLargeSystem = isLarge(scene.members);
+    const machines = groupByMachine(scene.members, scene.faults);
+    const descriptions = machines.map((machine) => describeMachine(machine, isLargeSystem ? undefined : Infinity));
+    renderIfChanged(this.#lostMachines, descriptions.join(), () => drawLostMachines(machines));
+    renderIfChanged(this.#machines, descriptions.join(), () => descriptions.map((text) => el("li", {}, text)));
+    this.#machines.hidden = !isLargeSystem && !this.#picture.layOut;
     this.#workloads.root.hidden = !isLargeSystem;
     this.topology.root.style.display = isLargeSystem ? "none" : "";
     if (isLargeSystem) this.#workloads.update(scene);

@@ -8,7 +8,7 @@ import { splitIntoTwoLines, measureText } from "../ui/text.ts";
 const CROWN = "M-11,0 L-14,-12 L-6,-6 L0,-15 L6,-6 L14,-12 L11,0 Z";
 const FAULT_SIGNS: [RegExp, string][] = [
   [/pause/, "M-3.5,-5 V5 M3.5,-5 V5"],
-  [/kill|delete|evict/, "M-4.5,-4.5 L4.5,4.5 M4.5,-4.5 L-4.5,4.5"],
+  [/kill|delete|evict|powered off/, "M-4.5,-4.5 L4.5,4.5 M4.5,-4.5 L-4.5,4.5"],
   [/clock/, "M0,-6 V0 L4,3"],
 ];
 const OTHER_SIGN = "M0,-5.5 V1.5 M0,5 V5.5";

@@ -3,9 +3,11 @@
 import type { Change, Load, Member, System } from "../model/contract.ts";
 import { affectsMember } from "../model/faults.ts";
 import { LagTracker } from "../model/lag.ts";
-import { makeSegment, layOutRing, getLabelRoom, layOutRows, findImpairedEdges, makeEdgeKey } from "../model/geometry.ts";
+import { makeSegment, layOutMachines, layOutRing, getLabelRoom, layOutRows, findImpairedEdges, makeEdgeKey } from "../model/geometry.ts";
 import type { Box, Layout, Point } from "../model/geometry.ts";
 import { formatNumber, formatCount } from "../model/format.ts";
+import { groupByMachine } from "../model/machines.ts";
+import type { Machine } from "../model/machines.ts";
 import { groupByWorkload } from "../model/workloads.ts";
 import { CLIENTS } from "../systems/picture.ts";
 import type { Picture, Scene } from "../systems/picture.ts";
@@ -14,6 +16,7 @@ import { measureText } from "../ui/text.ts";
 import { Dots } from "./dots.ts";
 import { drawArrows, drawImpairedEdges } from "./edges.ts";
 import { getDefaultAppearance } from "./appearance.ts";
+import { drawMachine } from "./machines.ts";
 import { MemberShape } from "./member.ts";
 
 /** What the user has clicked: a member, or the link from `source` to `target`. */
@@ -38,6 +41,8 @@ export class Topology {
   behind: ReadonlyMap<string, number> = new Map();
   /** The members' captions at the last update. */
   captions: string[] = [];
+  readonly #machineFrames = svg("g");
+  readonly #machineLabels = svg("g");
   readonly #links = svg("g");
   readonly #edges = svg("g", { "aria-hidden": "true" });
   readonly #nodes = svg("g");
@@ -47,6 +52,9 @@ export class Topology {
   #clients = new Map<string, ClientsShape>();
   #positions = new Map<string, Point>();
   #layout: Layout = layOutRing(0, 0, 600);
+  #machineBoxes: Box[] = [];
+  /** The room that the machines' labels take. */
+  #machineLabelBoxes: Box[] = [];
   #scene: Scene<unknown> | undefined;
   #loads: Load[] = [];
   #impairedEdges = new Map<string, "cut" | "slow">();
@@ -55,7 +63,7 @@ export class Topology {
   #width = 600;
 
   constructor(readonly id: string, private readonly picture: Picture<unknown>, private readonly onSelect: (chosen: Selection) => void) {
-    this.root.append(this.#links, this.#edges, this.#dots.root, this.#nodes);
+    this.root.append(this.#machineFrames, this.#links, this.#edges, this.#dots.root, this.#machineLabels, this.#nodes);
     new ResizeObserver(([entry]) => {
       if (entry?.contentRect.width) this.#width = (entry.contentRect.width * 16) / getRemPx();
       // A new layout has empty shapes, which the update fills.
@@ -67,7 +75,11 @@ export class Topology {
     this.#scene = scene;
     const { state, system, faults, atMs } = scene;
     this.#loads = [...state.loads.values()].filter((load) => load.system === this.id && load.phase !== "finished");
-    this.#layOut(system);
+    // The pods of a workload are neighbours.
+    const members = [...groupByWorkload(scene.members).values()].flat();
+    const machines = this.picture.layOut ? [] : groupByMachine(members, faults);
+    this.#layOut(system, machines.length ? machines.flatMap((machine) => machine.members) : members, machines.map((machine) => machine.members.length));
+    this.#drawMachines(machines);
     this.behind = this.#lag.measure(state, system, atMs);
     // A load's pods are drawn as one, unless they are members.
     const loadOfPod = new Map(this.#loads.flatMap((load) => (load.pods ?? []).map((pod) => [pod, load.id])));
@@ -78,7 +90,7 @@ export class Topology {
     }
     this.captions = [];
     for (const member of scene.members) {
-      const effect = faults.find((fault) => fault.makes && affectsMember(fault, member.name, atMs))?.makes;
+      const effect = faults.find((fault) => fault.makes && affectsMember(fault, member, atMs))?.makes;
       const defaults = getDefaultAppearance(scene, member, this.behind.get(member.name));
       const appearance = { ...defaults, ...this.picture.getAppearance?.(scene, member, defaults) };
       // A fault's effect explains the member's state better than any other caption.
@@ -146,20 +158,22 @@ export class Topology {
     this.#dots.send(makeEdgeKey(source, target), from, to, kind, lost);
   }
 
-  /** Rebuilds all shapes if the members, the loads or the width have changed. */
-  #layOut(system: System): void {
-    // The pods of a workload are neighbours.
-    const members = [...groupByWorkload(system.members ?? []).values()].flat();
+  /** Rebuilds all shapes if the members, the loads or the width have changed. `machineSizes` says how many members share each machine. */
+  #layOut(system: System, members: readonly Member[], machineSizes: readonly number[]): void {
     const width = this.#width;
-    const key = JSON.stringify([members.map((member) => member.name), this.#loads.map((load) => load.id), width]);
+    const key = JSON.stringify([members.map((member) => member.name), machineSizes, this.#loads.map((load) => load.id), width]);
     if (key === this.#layoutKey) return;
     this.#layoutKey = key;
     const labels = members.map((member) => this.picture.getName?.(system, member, width) ?? member.name);
     const margin = Math.min(84, Math.max(56, ...labels.map((label) => measureText(label, 14, 650) / 2 + 4)));
-    const rowLayout = system.drawing?.layout === "rows" && layOutRows(members.map((member) => member.part), width);
-    this.#layout = this.picture.layOut?.(members, this.#loads.length, width) ?? (rowLayout || layOutRing(members.length, this.#loads.length, width, margin));
+    // A system that is drawn in rows has neither links nor a box for its clients.
+    const hasRows = system.drawing?.layout === "rows";
+    const machineLayout = machineSizes.length > 0 && layOutMachines(machineSizes, hasRows ? 0 : this.#loads.length, width);
+    const rowLayout = hasRows && !machineLayout && layOutRows(members.map((member) => member.part), width);
+    this.#machineBoxes = machineLayout ? machineLayout.boxes : [];
+    this.#layout = this.picture.layOut?.(members, this.#loads.length, width) ?? (machineLayout || rowLayout || layOutRing(members.length, this.#loads.length, width, margin));
     const { height, radius } = this.#layout;
-    setAttribute(this.root, "class", `topology${rowLayout ? " parted" : ""}`);
+    setAttribute(this.root, "class", `topology${hasRows ? " parted" : ""}`);
     setAttribute(this.root, "viewBox", `0 0 ${width} ${height}`);
     setAttribute(this.root, "aria-label", `${system.name}, ${members.length} members`);
     this.root.style.height = `${height / 16}rem`;
@@ -168,7 +182,7 @@ export class Topology {
     loads.forEach((load, index) => this.#positions.set(load.id, this.#layout.clients[index] as Point));
     if (this.#layout.clients[0]) this.#positions.set(CLIENTS, this.#layout.clients[0]);
     const titles = rowLayout ? rowLayout.titles.map(([name, at]) => svg("text", { ...at, class: "part" }, name)) : [];
-    this.#links.replaceChildren(...(rowLayout ? titles : this.#drawLinks(members)));
+    this.#links.replaceChildren(...(hasRows ? titles : this.#drawLinks(members)));
     this.#members = new Map(members.map(({ name }, index) => {
       const at = this.#layout.members[index] as Point;
       const select = (): void => this.onSelect({ system: this.id, member: name });
@@ -176,6 +190,15 @@ export class Topology {
     }));
     this.#clients = new Map(loads.map((load) => [load.id, this.#drawClients(load)]));
     this.#nodes.replaceChildren(...[...this.#clients.values()].map((shape) => shape.group), ...[...this.#members.values()].map((shape) => shape.root));
+  }
+
+  #drawMachines(machines: readonly Machine[]): void {
+    renderIfChanged(this.#machineFrames, JSON.stringify([this.#layoutKey, machines.map(({ node, zone, losses }) => [node, zone, losses])]), () => {
+      const shapes = machines.map((machine, index) => drawMachine(machine, this.#machineBoxes[index] as Box));
+      this.#machineLabels.replaceChildren(...shapes.map(({ labels }) => labels));
+      this.#machineLabelBoxes = shapes.flatMap(({ taken }) => taken);
+      return shapes.map(({ frame }) => frame);
+    });
   }
 
   #drawLinks(members: readonly Member[]): SVGElement[] {
@@ -207,9 +230,9 @@ export class Topology {
   #drawEdges(scene: Scene<unknown>): void {
     const arrows = this.picture.getArrows?.(scene) ?? [];
     const members = arrows.length || this.#impairedEdges.size ? [...this.#members.values()].flatMap((shape) => shape.getOccupiedBoxes()) : [];
-    renderIfChanged(this.#edges, JSON.stringify([this.#layoutKey, [...this.#impairedEdges], arrows, members]), () => {
+    renderIfChanged(this.#edges, JSON.stringify([this.#layoutKey, [...this.#impairedEdges], arrows, members, this.#machineLabelBoxes]), () => {
       const { clients, radius } = this.#layout;
-      const taken: Box[] = [...members, ...clients.map(({ x, y }) => ({ x: x - CLIENTS_BOX.width / 2, y: y - CLIENTS_BOX.height / 2, ...CLIENTS_BOX }))];
+      const taken: Box[] = [...members, ...this.#machineLabelBoxes, ...clients.map(({ x, y }) => ({ x: x - CLIENTS_BOX.width / 2, y: y - CLIENTS_BOX.height / 2, ...CLIENTS_BOX }))];
       return [...drawImpairedEdges(this.#impairedEdges, this.#positions, radius, taken), ...drawArrows(arrows, this.#positions, radius, taken)];
     });
   }

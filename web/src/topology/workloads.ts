@@ -31,8 +31,8 @@ function describeEffects(faults: readonly Fault[], members: readonly Member[], a
     let effect = edge ? "cut off" : "hit";
     if (edge?.state === "slow") effect = DEGRADED;
     effect = fault.makes ?? effect;
-    for (const { name } of members) {
-      if (affectsMember(fault, name, atMs) && (effects.get(name) ?? DEGRADED) === DEGRADED) effects.set(name, effect);
+    for (const member of members) {
+      if (affectsMember(fault, member, atMs) && (effects.get(member.name) ?? DEGRADED) === DEGRADED) effects.set(member.name, effect);
     }
   }
   return effects;
@@ -68,7 +68,7 @@ export class Workloads {
         if (effect) counts.set(effect, (counts.get(effect) ?? 0) + 1);
         const circle = box.circles.get(pod.name) as HTMLElement;
         const classes = ["member pod", !isUp(pod) && "down", isLeader(pod.role) && "leads", effect && (effect === DEGRADED ? "slowed" : "hit")];
-        const description = `${pod.name}: ${[effect, pod.role, isUp(pod) ? "up" : "not up"].filter(Boolean).join(", ")}`;
+        const description = `${pod.name}: ${[effect, pod.role, isUp(pod) ? "up" : "not up", pod.node && `on ${pod.node}`, pod.zone].filter(Boolean).join(", ")}`;
         setAttribute(circle, "class", classes.filter(Boolean).join(" "));
         setAttribute(circle, "title", description);
         setAttribute(circle, "aria-label", description);

@@ -20,3 +20,10 @@ export function splitIntoTwoLines(text: string, measure: (line: string) => numbe
   }
   return best;
 }
+
+/** Replaces the middle of a text that is wider than `room` by an ellipsis. Generated names differ at one end or the other. */
+export function shortenInMiddle(text: string, room: number, measure: (line: string) => number): string {
+  let short = text;
+  for (let kept = text.length >> 1; kept > 0 && measure(short) > room; kept--) short = `${text.slice(0, kept)}…${text.slice(-kept)}`;
+  return short;
+}

@@ -1,6 +1,7 @@
 /** The links with which a viewer chooses one of the lab's systems. */
 
 import type { System } from "../model/contract.ts";
+import { hitsMachineOf } from "../model/machines.ts";
 import { prefixNamespace, spansNamespaces } from "../model/namespaces.ts";
 import type { Scope } from "../model/namespaces.ts";
 import { findActiveFaults } from "../model/state.ts";
@@ -15,7 +16,7 @@ export function showSystemLinks(container: HTMLElement, { lab, parents, only, sy
   const describe = ({ id, name, namespace, kind }: System) => ({
     href: makeAddress(isAmbiguous ? namespace : only, name), text: prefixNamespace(name, id, isAmbiguous), isChosen: name === chosen,
     remark: [...lab.runs.values()].some((run) => !run.verdict && run.systems?.includes(id)) ? "scenario" : kind,
-    hasFault: findActiveFaults(lab).some(({ system = "" }) => (parents.get(system) ?? system) === id),
+    hasFault: findActiveFaults(lab).some((fault) => (parents.get(fault.system ?? "") ?? fault.system) === id || hitsMachineOf(fault, lab.systems.get(id))),
   });
   const links = [{ href: makeAddress(only), text: "All systems", isChosen: !chosen, remark: "", hasFault: false }, ...systems.map(describe)];
   container.hidden = !chosen && systems.length < 2;

@@ -24,6 +24,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.machines import Machines, locate_members
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.state import (
     FaultIndex,
@@ -83,6 +84,8 @@ class LabSnapshots:
         self._cache: dict[Hashable, tuple[object, Any]] = {}
         self._used_cache_keys: set[Hashable] = set()
         self._broken: set[Key] = set()
+        self.machines: dict[Key, Machines] = {}
+        """The machines of each system in the latest snapshot."""
 
     def take(self) -> list[LabDocument]:
         """Returns the documents of all systems, loads, faults and runs, and evicts unused cache entries.
@@ -90,6 +93,7 @@ class LabSnapshots:
         `atMs` is 0, so that snapshots can be compared.
         """
         self._used_cache_keys.clear()
+        self.machines = locate_members(self._services)
         states = [*self._iter_systems(), *self._iter_loads(), *self._iter_faults(), *self._iter_runs()]
         self._cache = {
             cache_key: entry for cache_key, entry in self._cache.items() if cache_key in self._used_cache_keys
@@ -167,6 +171,7 @@ class LabSnapshots:
                 keys=has_keys,
                 drawing=drawing,
                 workloads=workloads,
+                machines=self.machines.get(key, {}),
             ),
             *SYSTEMS[key.kind].display.live_views(format_id(key), 0, views),
         )
@@ -313,6 +318,7 @@ def _build_fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario
         message=masked.masker.mask(status.message or "", "prose") if masked else "",
         onsets=onsets if fault.spec.triggered else None,
         timing=getattr(fault.spec, "timing", ""),
+        nodes=status.node_names,
     )
 
 

@@ -17,6 +17,7 @@ from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.machines import Machines, iter_machine_events
 from faultlab_operator.faults.resource import RECOVERED
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.web_ui.journal import RETENTION_MS, Journal
@@ -117,6 +118,7 @@ class LabWatcher:
         are_spreads_due = now_ms >= self._spreads_due_ms
         if are_spreads_due:
             self._spreads_due_ms = now_ms - now_ms % SPREAD_INTERVAL_MS + SPREAD_INTERVAL_MS
+        old_machines = self._snapshots.machines
         for document in self._snapshots.take():
             key = type(document), document.id
             if isinstance(document, Spread) and not are_spreads_due:
@@ -129,6 +131,7 @@ class LabWatcher:
         for gone in sorted({id_ for _, id_ in self._journaled} - {id_ for _, id_ in current}):
             self._journal.add(Gone(now_ms, gone), now_ms)
         self._journaled = current
+        self._mark_machines(old_machines, now_ms)
         systems = frozenset(self._snapshots.iter_system_keys())
         self._update_subscriptions(systems)
         self._tick(now_ms)
@@ -188,6 +191,14 @@ class LabWatcher:
             self._add_mark(system, "LoadRestarted", f"the load {key.name} continues in a new pod")
         elif new["phase"] != old.get("phase") and new["phase"] in ("Stopped", "Finished", "Failed"):
             self._add_mark(system, "LoadEnded", f"the load {key.name} has {new['phase'].lower()}")
+
+    def _mark_machines(self, before: dict[Key, Machines], now_ms: int) -> None:
+        """Adds a mark to the journal for each system with members on a machine that is lost or back."""
+        for key, machines in self._snapshots.machines.items():
+            for type_, message, weight, machine in iter_machine_events(before.get(key, {}), machines):
+                if weight == "news":
+                    mark = Mark(now_ms, type_, message, of=format_id(key), facts=machine.as_json())
+                    self._journal.add(mark, now_ms)
 
     def _add_mark(self, subject: Key, event: str, message: str) -> None:
         now_ms = self._now_ms()

@@ -9,6 +9,7 @@ from faultlab.contract.member import MemberEvent
 from faultlab_kube.objects import get_status
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.core import Key
+from faultlab_operator.faults.machines import Machines, iter_machine_events, locate_members
 from faultlab_operator.judge.figures.catalog import FIGURES, SAMPLED_EVENT
 from faultlab_operator.members import derive_initial_events
 from faultlab_operator.runs.recorder import Recorder
@@ -45,6 +46,7 @@ class EventCollector:
         self.alarms: dict[Key, str] = {}
         """The first broken invariant that a member reported, by system."""
         self._pods: dict[Key, tuple[str, ...]] = {}
+        self._machines: dict[Key, Machines] = {}
         self._services = services
         self._recorder = recorder
         self._next_sample = services.clock.now()
@@ -61,11 +63,13 @@ class EventCollector:
         """
         cache = self._services.cache
         own = get_own_systems(scenario)
+        machines = locate_members(self._services)
         for key in get_all_systems(scenario):
             obj = cache.get(*key)
             if obj is None or (key in own and classify_ownership(obj, scenario, cache) != "ours"):
                 continue
             self._update_system(key, obj, running=scenario.status.phase not in _STARTUP_PHASES)
+            self._record_machines(key, machines.get(key, {}))
             status = get_status(obj)
             begun = any(value for name, value in status.items() if name not in _COMMON_STATUS_FIELDS)
             if key not in self._unsubscribe and (begun or key not in own):
@@ -105,6 +109,15 @@ class EventCollector:
             self._recorder.add(
                 "scenario", type_, f"{name} {verb} {key.name}", now, weight="detail", subject=name
             )
+
+    def _record_machines(self, key: Key, machines: Machines) -> None:
+        """Records where the system's members are, and when one of their machines is lost or back."""
+        now = format_time(self._services.clock.now())
+        for type_, message, weight, machine in iter_machine_events(self._machines.get(key, {}), machines):
+            self._recorder.add(
+                "scenario", type_, message, now, weight=weight, subject=key.name, facts=machine.as_json()
+            )
+        self._machines[key] = machines
 
     def _sample(self, scenario: Scenario) -> None:
         """Records the counters of each reachable member of the system under load, if a sample is due.

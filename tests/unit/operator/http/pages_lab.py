@@ -31,7 +31,7 @@ class FakeHub:
     """Fakes both the members and the loads. At first none of them responds."""
 
     def __init__(self) -> None:
-        self._members: dict[str, MemberView] = {}
+        self.members: dict[str, MemberView] = {}
         self._load: LoadStatus | None = None
         self._listeners: list[Callable[..., None]] = []
         self._hearing: list[Callable[[MemberEvent], None]] = []
@@ -47,7 +47,7 @@ class FakeHub:
             commit_index=1, applied_index=1, last_index=1, peers={}, version="1",
             started_at=format_time(NOW), ready=True,
         )  # fmt: skip
-        self._members[member] = MemberView(member, True, status)
+        self.members[member] = MemberView(member, True, status)
         for listener in self._listeners:
             listener(Key("RaftCluster", "lab", "demo"))
 
@@ -62,7 +62,10 @@ class FakeHub:
         )
 
     def get_views(self, _system: Key) -> dict[str, MemberView]:
-        return self._members
+        return self.members
+
+    def count_lost_events(self, _system: Key) -> int:
+        return 0
 
     def get_status(self, _namespace: str, _name: str) -> LoadStatus | None:
         return self._load

@@ -37,6 +37,7 @@ def _load_test(uid: str = "1") -> dict[str, Any]:
         (Fault(0, "ProcessFault/lab/a", "ProcessFault", system=THEIRS), False),
         (Fault(0, "ProcessFault/lab/a", "ProcessFault"), True),
         (Fault(0, "ProcessFault/elsewhere/a", "ProcessFault"), False),
+        (Fault(0, "NodeFault/elsewhere/a", "NodeFault", system=THEIRS, nodes=("worker",)), True),
         (Run(0, "1", "lab", "run", systems=(THEIRS, OURS)), True),
         (Run(0, "1", "lab", "run", systems=(THEIRS,)), False),
         (Mark(0, "LeaderElected", "", of=OURS), True),

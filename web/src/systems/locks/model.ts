@@ -113,7 +113,7 @@ function describeFaults(scene: Scene<Tallies>, pods: readonly Member[]): string[
   const servers = pods.filter((pod) => pod.place === "server");
   for (const fault of scene.faults) {
     if (fault.makes) {
-      const affected = pods.filter((pod) => affectsMember(fault, pod.name, scene.atMs));
+      const affected = pods.filter((pod) => affectsMember(fault, pod, scene.atMs));
       if (affected.length) effects.add(`${affected.map((pod) => getPodLabel(scene, pod)).join(", ")}: ${fault.makes}`);
     }
     const hitServers = servers.filter((pod) => fault.members?.includes(pod.name)).length;

@@ -1,6 +1,6 @@
 """The facts of events that several systems emit, and of those about a run's faults and its load."""
 
-from typing import Any
+from typing import Any, Literal, TypeAlias
 
 from faultlab.contract.facts import Facts
 
@@ -66,3 +66,19 @@ class LoadAdjustment(Facts, frozen=True):
     old_rate: float | None = None
     new_rate: float | None = None
     lasted_ns: int = 0
+
+
+NodeLoss: TypeAlias = Literal["silent", "notReady"]
+"""Why a machine counts as lost: none of the lab's members on it answers, or Kubernetes says NotReady."""
+
+
+class Machine(Facts, frozen=True):
+    """A node of the cluster, and the members of one system on it. A member is where its latest event says."""
+
+    EVENTS = ("NodeSeen", "NodeLost", "NodeBack")
+    node: str
+    zone: str | None = None
+    members: tuple[str, ...] = ()
+    absent: tuple[str, ...] = ()
+    """The members that do not answer."""
+    loss: NodeLoss | None = None

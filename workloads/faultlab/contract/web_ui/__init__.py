@@ -31,6 +31,7 @@ from typing import Any, Literal, TypeAlias, TypeVar
 import msgspec
 
 from faultlab.contract.clocks import Stamp
+from faultlab.contract.facts.common import NodeLoss
 from faultlab.contract.load import LoadPhase
 from faultlab.contract.member import Weight
 from faultlab.contract.run import Phase, Verdict
@@ -80,6 +81,10 @@ class Member(Document, frozen=True):
     version: str | None = None
     workload: str | None = None
     """The name of its Deployment, StatefulSet or other controller, where the lab did not make the pod."""
+    node: str | None = None
+    """The machine on which it runs, or ran last. None if not measured, and in a cluster of one node."""
+    zone: str | None = None
+    node_loss: NodeLoss | None = None
 
 
 class System(Document, frozen=True, tag="system", tag_field="type"):
@@ -181,6 +186,8 @@ class Fault(Document, frozen=True, tag="fault", tag_field="type"):
     """A description of the failpoint: `just before a write`."""
     bundles: tuple[Bundle, ...] = ()
     """The compact form that replaces `edges` if there are more than 512."""
+    nodes: tuple[str, ...] = ()
+    """The machines on which it acts as a whole. It then concerns every system with a member there."""
 
 
 class PhaseSpan(Document, frozen=True):

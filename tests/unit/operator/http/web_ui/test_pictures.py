@@ -1,12 +1,13 @@
 """The systems' diagrams and the summary of a verdict, in a real browser."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import msgspec
 import pytest
 
+from faultlab.contract.facts.common import Machine, NodeLoss
 from faultlab.contract.facts.locks import LateWrite
 from faultlab.contract.facts.sharding import MitigationNotice
 from faultlab.contract.member import MemberStatus
@@ -53,11 +54,25 @@ LARGE = [
     ("ByzantineGroup", {"members": 7}),
     ("OrderProcessing", {"transactions": "saga", "readModel": {}}),
 ]
+CLOUD_NODES = [f"gke-production-cluster-europe-default-pool-5f3a9c1e-{number}x7k" for number in range(7)]
 DRAWN = "new Promise(then => requestAnimationFrame(() => requestAnimationFrame(then)))"
 
 
-def under_faults(kind: str, spec: dict[str, Any], namespace: str, at_ms: int) -> Iterator[Change]:
-    """Yields the changes of a system with a load.
+def spread(names: Sequence[str], nodes: Sequence[str], loss: NodeLoss | None = None) -> dict[str, Machine]:
+    """Deals the members out to the nodes. `loss` is that of the second node."""
+    machines = {}
+    for number, node in enumerate(nodes):
+        members = tuple(names[number :: len(nodes)])
+        lost = loss if number == 1 else None
+        machine = Machine(node, f"europe-west1-{'bcd'[number % 3]}", members, members if lost else (), lost)
+        machines |= dict.fromkeys(members, machine)
+    return machines
+
+
+def under_faults(
+    kind: str, spec: dict[str, Any], namespace: str, at_ms: int, nodes: Sequence[str] = ()
+) -> Iterator[Change]:
+    """Yields the changes of a system with a load, on these nodes, of which the second is silent.
 
     Its first member leads and is cut off, and its last is paused.
     """
@@ -71,7 +86,13 @@ def under_faults(kind: str, spec: dict[str, Any], namespace: str, at_ms: int) ->
         views[name] = MemberView(name, True, MemberStatus(system="", member=name, role=role, term=12))
     key = Key(kind, namespace, "demo")
     system = build_system_document(
-        key, at_ms, views, get_placements(manifest), ready=True, drawing=get_drawing(manifest)
+        key,
+        at_ms,
+        views,
+        get_placements(manifest),
+        ready=True,
+        drawing=get_drawing(manifest),
+        machines=spread(names, nodes, "silent"),
     )
     yield system
     yield Load(at_ms, f"LoadTest/{namespace}/demo", system.id, phase="running", users=120)
@@ -92,19 +113,20 @@ async def resize(chromium: Browser, width: int, height: int) -> None:
     await chromium.run(DRAWN)
 
 
-async def test_no_label_of_any_system_overlaps_or_is_cut_off(chromium: Browser) -> None:
+@pytest.mark.parametrize("machines", [0, 3, 7])
+async def test_no_label_of_any_system_overlaps_or_is_cut_off(chromium: Browser, machines: int) -> None:
     async with serving_example() as lab:
         lab.changes = [
             on_the_wire(change)
             for number, (kind, spec) in enumerate([*((kind, {}) for kind in SYSTEMS), *LARGE])
-            for change in under_faults(kind, spec, f"n{number}", lab.until_ms)
+            for change in under_faults(kind, spec, f"n{number}", lab.until_ms, CLOUD_NODES[:machines])
         ]
         systems = sum(change["type"] == "system" for change in lab.changes)
         await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
         await chromium.until(f"document.querySelectorAll('.member.struck').length === {systems}")
         # Each as wide as if it were the only one.
         await chromium.run("document.querySelector('.systems').style.display = 'block'")
-        await chromium.run("document.querySelector('.pods-of-system').open = true")
+        await chromium.run("document.querySelectorAll('.pods-of-system').forEach(pods => pods.open = true)")
         flaws = []
         for width in (1400, 390):
             await resize(chromium, width, 900)
@@ -114,6 +136,48 @@ async def test_no_label_of_any_system_overlaps_or_is_cut_off(chromium: Browser) 
 
         await chromium.run("document.querySelector('.member .name').setAttribute('y', -200)")
         assert any("is cut off" in flaw for flaw in await chromium.run(FLAWS))
+
+
+MACHINES = """[...document.querySelectorAll('rect.machine')].map((frame, index) => {
+  const box = frame.getBoundingClientRect();
+  const inside = [...document.querySelectorAll('.member')].filter(member => {
+    const {top, bottom} = member.getBoundingClientRect();
+    return box.top < top && bottom < box.bottom;
+  });
+  const labels = document.querySelectorAll('g.machine')[index].querySelectorAll('text');
+  return [...labels, ...inside.map(member => member.querySelector('.name'))].map(text => text.textContent);
+})"""
+"""A script whose value lists each machine's labels, and the members in its box."""
+
+
+async def test_members_are_drawn_in_their_machine_which_says_why_it_is_lost(chromium: Browser) -> None:
+    names = ["demo-0", "demo-1", "demo-2"]
+    views = {name: MemberView(name, True) for name in names}
+    async with serving_example() as lab:
+        key, at_ms = Key("RaftCluster", "lab", "demo"), lab.until_ms
+        before = build_system_document(key, at_ms, views, {}, ready=True, machines=spread(names, "ab"))
+        moved = spread(["demo-0", "demo-2", "demo-1"], "ab", "notReady")
+        after = build_system_document(key, at_ms + 1, views, {}, ready=True, machines=moved)
+        # It is aimed at no system, and comes from another namespace.
+        fault = Fault(at_ms, "NodeFault/ops/off", "NodeFault", "standing", makes="drained", nodes=("a",))
+        lab.changes = on_the_wire([before, fault, after, Gone(at_ms + 1, fault.id)])
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/?namespace=lab&system=demo")
+        await chromium.until("document.querySelectorAll('.member.struck').length === 2")
+        assert await chromium.run(MACHINES) == [
+            ["a · europe-west1-b", "drained", "demo-0", "demo-2"],
+            ["b · europe-west1-c", "demo-1"],
+        ]
+        assert "machine a is drained" in await chromium.run("document.querySelector('.faults').innerText")
+
+        lab.until_ms += 1
+        await chromium.until("!document.querySelector('.member.struck')")
+        assert await chromium.run(MACHINES) == [
+            ["a · europe-west1-b", "demo-0", "demo-1"],
+            ["b · europe-west1-c", "Kubernetes says NotReady", "demo-2"],
+        ]
+        lost = await chromium.run("document.querySelector('.lost-machines').innerText")
+        assert_mentions(lost, "europe-west1-c", "demo-2", "NotReady")
+        assert chromium.complaints == []
 
 
 async def test_a_run_says_what_it_is_to_show_and_ends_with_its_summary_and_diagram(chromium: Browser) -> None:
