@@ -556,12 +556,18 @@ spec:
                 description: 'As `kubectl get` shows it: 4/4.'
               directory:
                 default: []
-                description: The nodes that store the shard map. They cannot be removed.
+                description: The nodes that store the shard map. They are chosen once all pods are scheduled,
+                  in different zones or on different machines if possible, and cannot be changed or removed.
                 items:
                   maxLength: 63
                   type: string
                 maxItems: 3
                 type: array
+              minNodes:
+                minimum: 1
+                type: integer
+                description: The fewest nodes that include the directory; if absent, the directory's size.
+                format: int64
               leader:
                 maxLength: 63
                 type: string
@@ -831,9 +837,13 @@ spec:
           message: 'capacity.slowNodes names a node of another store: nodes are called metadata.name,
             ''-'' and a number from 0 on'
         - rule: '!has(self.status) || !has(self.status.directory) || !has(self.spec) || !has(self.spec.nodes)
-            || self.spec.nodes >= size(self.status.directory)'
-          message: 'the first nodes keep the store''s map and cannot be removed: write at least as many
-            nodes as status.directory has'
+            || self.spec.nodes >= (has(self.status.minNodes) ? self.status.minNodes : size(self.status.directory))'
+          message: 'the nodes in status.directory keep the store''s map and cannot be removed: write more
+            nodes than the highest number in their names'
+        - rule: '!has(oldSelf.status) || !has(oldSelf.status.directory) || size(oldSelf.status.directory)
+            == 0 || has(self.status) && has(self.status.directory) && self.status.directory == oldSelf.status.directory'
+          message: 'status.directory cannot be changed, or other nodes would begin a second map: leave
+            it as it is'
     subresources:
       status: {}
       scale:

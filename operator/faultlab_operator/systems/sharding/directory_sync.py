@@ -7,21 +7,30 @@ which is when the nodes have given away all of their shards.
 
 import logging
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Final, NamedTuple
 
+from faultlab.contract.labels import SYSTEM_KIND
 from faultlab.contract.run import MemberView, find_leader
-from faultlab.contract.sharding import SettingsReply, ShardsStatus, StoreSettings
+from faultlab.contract.sharding import Location, SettingsReply, ShardsStatus, StoreSettings
+from faultlab_kube.objects import get_labels
 from faultlab_operator.children.common import compute_digest
-from faultlab_operator.children.ownership import is_terminating
+from faultlab_operator.children.ownership import is_terminating, list_own_pods
 from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.core import Key
-from faultlab_operator.errors import MemberRefused, MemberUnreachable
+from faultlab_operator.core.nodes import locate_pod
+from faultlab_operator.errors import MemberRefused, MemberUnreachable, NotFound
 from faultlab_operator.services import Services
 from faultlab_operator.systems.raft.admin_commands import post_command
 from faultlab_operator.systems.sharding.children import build_store_selector
 from faultlab_operator.systems.sharding.resource import ShardedStore
-from faultlab_operator.systems.sharding.settings import build_store_settings, get_ordinal, list_node_names
+from faultlab_operator.systems.sharding.settings import (
+    build_store_settings,
+    get_ordinal,
+    list_node_names,
+    pick_directory_members,
+)
 
 log = logging.getLogger(__name__)
 
@@ -66,12 +75,18 @@ class SettingsReconciler:
         self._cleared.pop(key, None)
 
     async def reconcile(self, key: Key, store: ShardedStore, pods_now: int | None) -> SyncResult:
-        """Sends the desired settings to the directory's leader, unless it confirmed them recently.
+        """Chooses a new store's directory, and sends its leader the settings unless recently confirmed.
 
         Returns the Settled condition and the number of pods to run. `pods_now` is the StatefulSet's number of
         replicas, or None if it does not exist yet. Raises KubeError.
         """
         desired = store.spec.nodes
+        if not store.status.directory and not await self._record_directory(key, store):
+            if pods_now is None:
+                await self._remove_old_config(key)
+            return SyncResult(
+                (False, "Starting", "the directory is chosen once all pods are scheduled"), desired
+            )
         if pods_now is None:
             return SyncResult((False, "Starting", "the nodes do not exist yet"), desired)
         settled = await self._sync(key, store)
@@ -83,6 +98,44 @@ class SettingsReconciler:
             message = "volumes of nodes that were removed must be deleted first: new nodes start empty"
             return SyncResult((False, SCALING_UP, message), pods_now)
         return SyncResult(settled, pods)
+
+    async def _record_directory(self, key: Key, store: ShardedStore) -> bool:
+        """Picks the directory's members if it can, and returns whether it wrote them to the status.
+
+        No node starts before that, and the API server refuses every later change.
+        """
+        names = list_node_names(key.name, store.spec.nodes)
+        machines = len(self._services.cache.list("Node"))
+        directory = pick_directory_members(names, self._locate_nodes(key, store), machines)
+        if not directory:
+            return False
+        min_nodes = get_ordinal(directory[-1]) + 1
+        status = store.status.model_copy(update={"directory": directory, "min_nodes": min_nodes})
+        if await self._services.kube.patch_status(*key, status.wire(), uid=store.metadata.uid):
+            store.status = status
+        return bool(store.status.directory)
+
+    async def _remove_old_config(self, key: Key) -> None:
+        """Deletes the ConfigMap of an earlier store of this name, lest a pod start with its directory."""
+        name = f"{key.name}-config"
+        with suppress(NotFound):
+            leftover = await self._services.kube.get("ConfigMap", key.namespace, name)
+            if get_labels(leftover).get(SYSTEM_KIND) == key.kind:
+                await self._services.kube.delete("ConfigMap", key.namespace, name)
+
+    def _locate_nodes(self, key: Key, store: ShardedStore) -> dict[str, Location]:
+        """Returns the location of each node whose pod is scheduled to a machine that is up.
+
+        The map keeps the last location of the others, so that no data moves while they are away.
+        """
+        cache = self._services.cache
+        locations: dict[str, Location] = {}
+        for pod in list_own_pods(cache, key, store.metadata.uid):
+            found = locate_pod(cache, pod)
+            # The zone of a deleted machine is unknown.
+            if found is not None and found.node_ready and cache.get("Node", "", found.node) is not None:
+                locations[pod["metadata"]["name"]] = Location(found.node, found.zone)
+        return locations
 
     async def _sync(self, key: Key, store: ShardedStore) -> ConditionValue:
         """Sends the directory's leader settings that name the desired nodes, up to the first not running yet.
@@ -102,7 +155,9 @@ class SettingsReconciler:
         first_absent = next(
             (name for name in names if name not in known and not _can_take_shards(views, name)), None
         )
-        settings = build_store_settings(store, desired if first_absent is None else get_ordinal(first_absent))
+        present = desired if first_absent is None else get_ordinal(first_absent)
+        locations = self._locate_nodes(key, store) if leader.accepts_locations else None
+        settings = build_store_settings(store, present, locations)
         pending = await self._send(key, store, leader.member, admin_url, settings)
         if pending:
             return False, _choose_reason(leader, desired), pending

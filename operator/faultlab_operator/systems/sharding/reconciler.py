@@ -31,7 +31,7 @@ from faultlab_operator.systems.sharding.children import (
 )
 from faultlab_operator.systems.sharding.directory_sync import SettingsReconciler, find_directory_leader
 from faultlab_operator.systems.sharding.resource import ShardedStore
-from faultlab_operator.systems.sharding.settings import list_node_names, pick_directory_members
+from faultlab_operator.systems.sharding.settings import list_node_names
 from faultlab_operator.systems.sharding.status import build_store_status, describe_needs
 
 NOT_READY_REQUEUE_S: Final = 0.5
@@ -126,9 +126,7 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
         """Sends the settings to the directory, applies the children, follows the nodes and writes the status.
         Also restarts an outdated node and posts the queued Events. Returns the seconds until the next pass.
         """
-        pods_now = get_replicas(self._services, key)
-        await self._record_directory(key, store, pods_now)
-        settled, pods = await self._settings.reconcile(key, store, pods_now)
+        settled, pods = await self._settings.reconcile(key, store, get_replicas(self._services, key))
         settings = self._services.settings
         children = build_store_children(
             store, settings.image, pods, store.status.directory, settings.pull_policies
@@ -144,17 +142,6 @@ class ShardedStoreReconciler(BaseReconciler[ShardedStore]):
     async def _report_blocked(self, key: Key, store: ShardedStore, blocked: Blocked) -> float:
         """Writes a status that says why the store is blocked, and returns the requeue delay."""
         return await self._write_status(key, store, blocked.condition, get_replicas(self._services, key) or 0)
-
-    async def _record_directory(self, key: Key, store: ShardedStore, pods_now: int | None) -> None:
-        """Picks the directory's members and writes them to the status, unless it already has them.
-
-        This happens before any node can start, and they can never change.
-        """
-        if store.status.directory:
-            return
-        names = list_node_names(key.name, store.spec.nodes if pods_now is None else pods_now)
-        store.status.directory = list(pick_directory_members(names))
-        await self._services.kube.patch_status(*key, store.status.wire(), uid=store.metadata.uid)
 
     def _follow(self, key: Key, store: ShardedStore, pods: int) -> None:
         """Follows the store's first `pods` nodes, and subscribes to their events."""

@@ -117,7 +117,13 @@ class ShardedStoreStatus(SystemStatus):
     directory: list[StatusName] = Field(
         default_factory=list,
         max_length=3,
-        description="The nodes that store the shard map. They cannot be removed.",
+        description="The nodes that store the shard map. They are chosen once all pods are scheduled, in "
+        "different zones or on different machines if possible, and cannot be changed or removed.",
+    )
+    min_nodes: int | None = Field(
+        default=None,
+        ge=1,
+        description="The fewest nodes that include the directory; if absent, the directory's size.",
     )
     leader: str | None = Field(default=None, max_length=63, description="The directory's leader.")
     term: int | None = Field(default=None, ge=0, description="The directory's.")
@@ -188,9 +194,16 @@ class ShardedStore(Resource):
         ),
         Rule(
             "!has(self.status) || !has(self.status.directory) || !has(self.spec) || !has(self.spec.nodes) || "
-            "self.spec.nodes >= size(self.status.directory)",
-            "the first nodes keep the store's map and cannot be removed: write at least as many nodes as "
-            "status.directory has",
+            "self.spec.nodes >= "
+            "(has(self.status.minNodes) ? self.status.minNodes : size(self.status.directory))",
+            "the nodes in status.directory keep the store's map and cannot be removed: write more nodes than "
+            "the highest number in their names",
+        ),
+        Rule(
+            "!has(oldSelf.status) || !has(oldSelf.status.directory) || "
+            "size(oldSelf.status.directory) == 0 || has(self.status) && has(self.status.directory) && "
+            "self.status.directory == oldSelf.status.directory",
+            "status.directory cannot be changed, or other nodes would begin a second map: leave it as it is",
         ),
     )
 

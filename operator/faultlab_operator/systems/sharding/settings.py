@@ -1,13 +1,21 @@
 """Pure functions that convert a ShardedStore's spec to its nodes' configuration."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
 
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.sharding import Mitigation, NodeSettings, Partitioning, ShardsConfig, StoreSettings
+from faultlab.contract.sharding import (
+    Location,
+    Mitigation,
+    NodeSettings,
+    Partitioning,
+    ShardsConfig,
+    StoreSettings,
+)
 from faultlab.contract.sharding.config import DEFAULT_SNAPSHOT_LOG_BYTES
+from faultlab.contract.sharding.spread import Spread
 from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.children.members import PEER_KEY_FILE
 from faultlab_operator.systems.sharding.resource import ShardedStore
@@ -31,10 +39,20 @@ def get_ordinal(node: str) -> int:
     return int(node.rpartition("-")[2])
 
 
-def pick_directory_members(names: Collection[str]) -> tuple[str, ...]:
-    """Picks the directory's members for a store that begins with these nodes."""
-    first = tuple(names)[:DIRECTORY_REPLICAS]
-    return first if len(first) == DIRECTORY_REPLICAS else first[:1]
+def pick_directory_members(
+    names: Sequence[str], locations: Mapping[str, Location], machines: int
+) -> list[str]:
+    """Picks the directory's members for a store that begins with these nodes; empty if that has to wait.
+
+    It waits for all locations only if they matter, so not in a cluster of one machine. Of equally good nodes
+    it takes the first, because a store cannot shrink past a member of its directory.
+    """
+    if len(names) < DIRECTORY_REPLICAS:
+        return [names[0]]
+    if machines > 1 and len(names) > DIRECTORY_REPLICAS and not locations.keys() >= set(names):
+        return []
+    spread = Spread({name: locations.get(name, msgspec.UNSET) for name in names})
+    return sorted(spread.choose(DIRECTORY_REPLICAS, names), key=get_ordinal)
 
 
 def list_node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[PeerAddress, ...]:
@@ -46,14 +64,20 @@ def list_node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[
     )
 
 
-def build_store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
+def build_store_settings(
+    store: ShardedStore, nodes: int, locations: Mapping[str, Location] | None = None
+) -> StoreSettings:
     """Builds the settings that can change at run time, for the first `nodes` nodes."""
     spec = store.spec
     capacity = spec.capacity
     mitigator = spec.mitigator
     return StoreSettings(
         nodes=tuple(
-            NodeSettings(address, capacity.slow_nodes.get(address.name, capacity.operations_per_second))
+            NodeSettings(
+                address,
+                capacity.slow_nodes.get(address.name, capacity.operations_per_second),
+                (locations or {}).get(address.name, msgspec.UNSET),
+            )
             for address in list_node_addresses(store, nodes)
         ),
         mitigator=Mitigation(

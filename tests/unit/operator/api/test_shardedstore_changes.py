@@ -30,7 +30,7 @@ def store(api: Any) -> Any:
 @pytest.mark.parametrize(
     ("change", "says"),
     [
-        ({"nodes": 2}, ["as many nodes", "status.directory"]),
+        ({"nodes": 2}, ["more nodes", "status.directory"]),
         ({"partitioning": {"type": "range"}}, ["partitioning cannot be changed"]),
         ({"partitioning": {"hashFunction": "crc32"}}, ["partitioning cannot be changed"]),
         ({"shards": 8}, ["delete", "ShardedStore", "create"]),
@@ -46,3 +46,14 @@ def test_a_store_that_exists_keeps_what_its_data_rests_on(
     answer = api.update({**store, "spec": {**STORE["spec"], **change}})
     assert answer.accepted == (not says), answer.message
     assert_mentions(answer.message, *says)
+
+
+@pytest.mark.parametrize(
+    "status", [{}, {"directory": []}, {"directory": ["changes-0", "changes-1", "changes-3"]}]
+)
+def test_a_directory_that_was_chosen_cannot_be_changed_or_forgotten(
+    api: Any, store: dict[str, Any], status: dict[str, Any]
+) -> None:
+    answer = api.update({**store, "status": status}, "status")
+    assert not answer.accepted
+    assert_mentions(answer.message, "status.directory cannot be changed")

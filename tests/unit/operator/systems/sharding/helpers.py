@@ -37,6 +37,7 @@ class FakeStore:
         self.decisions: tuple[DecisionStatus, ...] = ()
         self.rules: tuple[RuleStatus, ...] = ()
         self.version = 1
+        self.accepts_locations = True
         self.rejoining: set[str] = set()
         for node in nodes:
             node.say_status = lambda name=node.name: self.status_of(name)  # type: ignore[misc]
@@ -55,6 +56,7 @@ class FakeStore:
             not_ready_reason="it has lost its disk" if name in self.rejoining else None,
             started_at="2026-01-01T00:00:00Z",
             map_version=self.version,
+            accepts_locations=self.accepts_locations,
         )
         if name != self.leader:
             return own

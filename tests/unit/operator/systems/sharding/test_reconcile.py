@@ -7,7 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.sharding import DecisionStatus, KeyLoad, MoveStatus, RuleStatus, ShardsConfig
+from faultlab.contract.labels import SYSTEM_KIND
+from faultlab.contract.sharding import DecisionStatus, KeyLoad, Location, MoveStatus, RuleStatus, ShardsConfig
 from faultlab_embedded.store.errors import Invalid
 from faultlab_operator.core import Key
 from faultlab_operator.systems import SYSTEMS
@@ -216,7 +217,7 @@ async def test_what_can_never_change_is_refused(lab: Lab, nodes: list[Any]) -> N
         ({"partitioning": {"hashFunction": "crc32"}}, "it determines where keys are stored"),
         ({"shards": 8}, "delete this ShardedStore and create it again"),
         ({"storage": {"size": "1Gi"}}, "create it again with the new storage"),
-        ({"nodes": 2}, "the first nodes keep the store's map"),
+        ({"nodes": 2}, "keep the store's map"),
     ]:
         with pytest.raises(Invalid, match=reported):
             change(lab, spec)
@@ -302,3 +303,78 @@ async def test_a_store_is_overloaded_but_ready_while_a_node_refuses_operations(
     store.refused = {}
     nodes[0].emit("HotSpotGone")
     await until(lambda: get_overloaded()["status"] == "False")
+
+
+async def add_machines(lab: Lab, monkeypatch: pytest.MonkeyPatch, schedule: dict[str, str]) -> None:
+    """Adds the machines a, b and c, each in its own zone, and gives new pods the machine in `schedule`."""
+    create = lab.registry.create
+    for name in "abc":
+        create(
+            "nodes", {"metadata": {"name": name, "labels": {"topology.kubernetes.io/zone": f"zone-{name}"}}}
+        )
+
+    def create_scheduled(resource: str, obj: dict[str, Any], *rest: Any, **options: Any) -> dict[str, Any]:
+        if resource == "pods" and obj["metadata"]["name"] in schedule:
+            obj["spec"]["nodeName"] = schedule[obj["metadata"]["name"]]
+        return create(resource, obj, *rest, **options)
+
+    monkeypatch.setattr(lab.registry, "create", create_scheduled)
+    await until(lambda: len(lab.services.cache.list("Node")) == 3)
+
+
+def list_sent_machines(store: FakeStore) -> list[str | None]:
+    return [node.location.node if node.location else None for node in store.orders[-1].nodes]
+
+
+SCHEDULE = {"demo-0": "a", "demo-1": "a", "demo-2": "b", "demo-3": "c"}
+
+
+@pytest.mark.slow
+async def test_the_directory_is_spread_once_all_pods_are_scheduled_and_then_stays(
+    lab: Lab, nodes: list[Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store = FakeStore(nodes, 4)
+    schedule = {name: machine for name, machine in SCHEDULE.items() if name != "demo-3"}
+    await add_machines(lab, monkeypatch, schedule)
+    leftover = {"name": "demo-config", "namespace": NAMESPACE, "labels": {SYSTEM_KIND: "ShardedStore"}}
+    lab.registry.create("configmaps", {"metadata": leftover})
+    lab.apply("ShardedStore", "demo", {})
+    await until(lambda: status(lab).get("readyNodes") == "4/4")
+    assert "scheduled" in settled(lab)["message"]
+    assert (status(lab)["directory"], lab.get("ConfigMap", "demo-config")) == ([], None)
+    template = (lab.get("StatefulSet", "demo") or {})["spec"]["template"]
+
+    schedule["demo-3"] = "c"
+    lab.registry.delete("pods", NAMESPACE, "demo-3", grace_seconds=0)
+    await until(lambda: is_ready(lab))
+    assert config(lab).directory == ("demo-0", "demo-2", "demo-3")
+    assert store.orders[-1].nodes[3].location == Location("c", "zone-c")
+    with pytest.raises(Invalid, match="keep the store's map"):
+        change(lab, {"nodes": 3})
+
+    schedule["demo-1"] = "c"
+    lab.registry.delete("pods", NAMESPACE, "demo-1", grace_seconds=0)
+    await until(lambda: list_sent_machines(store) == ["a", "c", "b", "c"])
+    assert config(lab).directory == ("demo-0", "demo-2", "demo-3")
+    assert not any(node.location for node in config(lab).settings.nodes), "an older image would refuse it"
+    assert (lab.get("StatefulSet", "demo") or {})["spec"]["template"] == template
+
+
+@pytest.mark.slow
+async def test_no_location_is_sent_to_an_older_leader_or_for_a_machine_that_is_down_or_gone(
+    lab: Lab, nodes: list[Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store = FakeStore(nodes, 4)
+    store.accepts_locations = False
+    await add_machines(lab, monkeypatch, SCHEDULE)
+    await begin(lab, {})
+    assert list_sent_machines(store) == [None] * 4
+
+    store.accepts_locations = True
+    nodes[0].emit("MapChanged")
+    await until(lambda: list_sent_machines(store) == ["a", "a", "b", "c"])
+
+    down = {"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}
+    lab.registry.patch("nodes", "", "b", down, subresource="status")
+    lab.registry.delete("nodes", "", "c")
+    await until(lambda: list_sent_machines(store) == ["a", "a", None, None])

@@ -165,7 +165,7 @@ def test_a_move_replaces_the_copy_on_the_new_leaders_machine_and_says_so(machine
 
 @pytest.mark.parametrize("machines", ["abca", "abcb", "abcc", "aabc"])
 def test_the_new_half_of_a_split_is_on_different_machines(machines):
-    loads = {1: {"reads": 600, "balance": shard_map().ranges_of(1)[0].start + b"1"}}
+    loads = {1: {"reads": 600, "balance": b"\x04\x00"}}
     nodes = locate_nodes(*machines)
     (split,) = proposals("split", loads, shards=THREE_COPIES, nodes=nodes)
     assert len({nodes[name].location for name in split.action.nodes}) == 3
