@@ -412,10 +412,12 @@ def test_the_probes_for_litmus(reader: Reader) -> None:
     start_with_kubectl(reader)
     scenario = yaml.safe_load("".join(blocks("tutorial/first-scenario.md", "yaml")[:2]))
     scenario["metadata"]["name"] = "judge"
-    scenario["spec"] |= {"settle": "15s", "expect": [{"check": "linearizable"}]}
+    window = {"at": "2s", "fault": {"kind": "OutsideFault", "spec": {"duration": "15s"}}}
+    scenario["spec"] |= {"timeline": [window], "expect": [{"check": "linearizable"}]}
     reader.save("judge.yaml", scenario)
     reader.shell("faultlab apply -f judge.yaml")
-    began, ended = (probe["cmdProbe/inputs"] for probe in yaml.safe_load(blocks("ci.md", "yaml")[2]))
-    wait_until(lambda: reader.shell(began["command"]) == began["comparator"]["value"], "the load runs", 120)
+    began, ended = (probe["cmdProbe/inputs"] for probe in yaml.safe_load(blocks("ci.md", "yaml")[3]))
+    wait_until(lambda: reader.shell(began["command"]) == began["comparator"]["value"], "the window", 120)
+    reader.shell(f"kubectl -n faultlab delete pod {scenario['spec']['load']['system']['name']}-0")
     verdict = reader.shell(ended["command"]).strip()
     assert verdict == ended["comparator"]["value"], reader.lab.status_of("Scenario", "judge")

@@ -106,6 +106,8 @@ def _resolve_in_nested_spec(manifest: Field, steps: Sequence[str]) -> Field:
     matches: list[Field] = []
     for spec in specs:
         matches += [child for name, child in spec.children.items() if name.lower() == step.lower()]
+    if not matches and step in manifest.children["spec"].children:  # Only a nested manifest has this field.
+        return _descend(manifest.children["spec"], steps)
     if not matches:
         field_names: set[str] = set()
         for spec in specs:

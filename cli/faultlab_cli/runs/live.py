@@ -35,6 +35,8 @@ EVENT_STYLES = {
     "EffectObserved": "bold magenta",
     "Healed": "bold blue",
     "HealVerified": "bold blue",
+    "WindowOpened": "bold reverse",
+    "WindowClosed": "bold reverse",
     "Aborted": "bold red",
     "PhaseChanged": "bold",
 }

@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
+from faultlab.contract.run import OUTSIDE_FAULT
 from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.reference.fields import SCENARIO, Schema
 from faultlab_cli.reference.suggestions import MAX_LISTED, find_closest, suggest_choice
@@ -193,7 +194,7 @@ class _ManifestCheck:
         """Checks a timeline's fault as the operator would create it, with `default_target` as its system if
         it has no selector.
         """
-        if not isinstance(spec := _get(fault, "spec"), dict):
+        if not isinstance(spec := _get(fault, "spec"), dict) or fault.get("kind") == OUTSIDE_FAULT:
             return
         # The operator completes a fault in the same way before it creates it.
         spec = {name: value for name, value in spec.items() if name != "repeat"}

@@ -10,7 +10,7 @@ from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.judge.decision import Decision
 from faultlab_operator.judge.measurements import Measurements
-from faultlab_operator.judge.power_failures import build_power_failure_tables
+from faultlab_operator.judge.power_failures import build_power_failure_tables, build_power_off_notes
 from faultlab_operator.judge.prevention import build_prevention_notes
 from faultlab_operator.judge.reachability import get_leader_title
 from faultlab_operator.judge.replaced_pods import build_replacement_tables
@@ -40,6 +40,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
     notes = (
         *build_unready_notes(record, subject.unready),
         *build_traffic_notes(record),
+        *build_power_off_notes(record),
         *prevented,
         *description.notes,
     )

@@ -80,6 +80,21 @@ NO_EFFECT: Final = Doubt(
     "fault last longer",
     invalidates=True,
 )
+OUTSIDE_FAULT_UNSEEN: Final = Doubt(
+    name="outsideFaultUnseen",
+    condition="No member stopped serving during the window for an outside fault.",
+    template="the lab saw no effect in the window of {fault}: no member ended, or stopped serving for 3 s",
+    remedy="act while the window is open, on a member of the run's systems; give the loss of a service's "
+    "node a window of 2m, because Kubernetes needs most of a minute to notice it",
+    invalidates=True,
+)
+NO_MEMBER_ON_NODE: Final = Doubt(
+    name="noMemberOnNode",
+    condition="A fault took away only nodes on which no member ran.",
+    template="{fault} took away {nodes}, where no member ran",
+    remedy="aim the fault at the node of a member; for a service, add what it depends on to its selector",
+    invalidates=True,
+)
 HEAL_UNVERIFIED: Final = Doubt(
     name="healUnverified",
     condition="No probe measured that a fault was gone.",

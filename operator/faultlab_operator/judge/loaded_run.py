@@ -31,7 +31,7 @@ from faultlab_operator.judge.lost_writes import (
 from faultlab_operator.judge.own_client.contents import StoreContents
 from faultlab_operator.judge.own_client.ending import ClientNotes, read_client_notes
 from faultlab_operator.judge.own_client.workloads import analyze_contents
-from faultlab_operator.judge.windows import to_history_ns
+from faultlab_operator.judge.windows import backdate_outside_faults, to_history_ns
 from faultlab_operator.runs.diagnostics import ContainerLog, WithheldLogs, read_containers, read_logs
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import is_long
@@ -190,14 +190,19 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     usage = read_usage_record(directory)
     logs = read_logs(directory).containers if record.aftermath else ()
     withheld = read_containers(directory).withheld_logs if record.aftermath else ()
+    history: Iterable[Event]
+    operations: Sequence[Operation]
     try:
         if is_long(path):
-            stored = _store_history(path, long_history)
-            return RecordedRun(record, stored, stored.operations, events, usage, logs, withheld)
-        history = list(read_events(path)) if path.exists() else []
+            history = _store_history(path, long_history)
+            operations = history.operations
+        else:
+            history = list(read_events(path)) if path.exists() else []
+            operations = pair_operations(history)
     except HistoryError as error:
         raise RecordError(str(error)) from error
-    return RecordedRun(record, history, pair_operations(history), events, usage, logs, withheld)
+    record = backdate_outside_faults(record, operations)
+    return RecordedRun(record, history, operations, events, usage, logs, withheld)
 
 
 def _mask_stored_secrets(record: RunRecord) -> RunRecord:

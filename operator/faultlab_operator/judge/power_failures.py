@@ -88,6 +88,15 @@ def _is_crash_under(kill: FaultRecord, disk: FaultRecord) -> bool:
     return parse_time(disk.onset) <= parse_time(kill.onset) < parse_time(disk.healed_at)
 
 
+def build_power_off_notes(record: RunRecord) -> Iterator[str]:
+    """Yields a caveat if a fault powered a node off, which drops no write as a real power failure does."""
+    if any(fault.action == "powerOff" and fault.injected_at for fault in record.faults):
+        yield (
+            "Unsynced writes survive powerOff, so this verdict says nothing about them: a disk fault with "
+            "loseUnsynced tests that."
+        )
+
+
 def build_power_failure_tables(record: RunRecord) -> Iterator[TableRecord]:
     """Yields tables for each fault with a power failure: what each pod lost, and the files that were not
     followed.

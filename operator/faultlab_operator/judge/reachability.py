@@ -20,6 +20,12 @@ def find_system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
     return max(record.members, key=lambda system: len(touched & set(record.members[system])), default="")
 
 
+def list_members_hit(fault: FaultRecord, record: RunRecord) -> list[str]:
+    """Returns the members of the run's systems among the pods that the fault acted on."""
+    members = set[str]().union(*record.members.values(), *record.passing.values())
+    return sorted(members.intersection(fault.pods or ()))
+
+
 def get_leader_title(record: RunRecord, name: str) -> str:
     """Returns the system's word for its leader (`System.leader_title`)."""
     system = SYSTEMS.get(record.kinds.get(name, ""))

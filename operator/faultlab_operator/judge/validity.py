@@ -16,6 +16,7 @@ from faultlab_operator.judge.availability import Window, select_invoked_within
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.fault_hooks import find_untested_doubt
 from faultlab_operator.judge.measurements import Measurements
+from faultlab_operator.judge.reachability import list_members_hit
 from faultlab_operator.judge.replaced_pods import never_recovered
 from faultlab_operator.judge.retry_advice import make_retry_reason
 from faultlab_operator.judge.steady.requests import make_printable
@@ -166,7 +167,11 @@ def _find_unproven_fault_doubts(record: RunRecord, fault: FaultRecord) -> list[R
     """Returns a reason if the fault was not injected, had no measured effect, or was not seen to heal."""
     because = f": {fault.message}" if fault.message else ""
     if fault.injected_at is None:
+        if fault.opened_at:
+            return [doubts.OUTSIDE_FAULT_UNSEEN.make_reason(fault=fault.name)]
         return [doubts.NOT_INJECTED.make_reason(fault=fault.name, because=because)]
+    if fault.nodes and not list_members_hit(fault, record):
+        return [doubts.NO_MEMBER_ON_NODE.make_reason(fault=fault.name, nodes=join_names(fault.nodes))]
     if not record.abort_reason and (reason := find_untested_doubt(fault)):
         return [reason]
     # Outside hosts are not probed, and `_find_no_packet_doubts` says why there is no proof.

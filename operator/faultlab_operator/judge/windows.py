@@ -11,7 +11,7 @@ from faultlab.contract.run import FaultRecord
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, Operation
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, format_wall_ns, parse_wall_ns
 from faultlab_operator.judge.activity import is_unequal_cas
 from faultlab_operator.judge.availability import Window, select_invoked_within
 from faultlab_operator.resources.duration import Duration
@@ -19,6 +19,8 @@ from faultlab_operator.runs.record import RunRecord
 
 STEADY_NS = 5 * NS_PER_S
 """The length of the baseline before a fault, which leaves out the load's start-up."""
+MAX_FAILURE_GAP_NS = 2 * NS_PER_S
+"""Failed operations that are no further apart belong to one outage."""
 
 
 @dataclass(frozen=True)
@@ -48,6 +50,29 @@ def find_fault_windows(record: RunRecord) -> list[FaultWindow]:
             start, end = to_history_ns(record, fault.onset), to_history_ns(record, fault.healed_at)
             windows.append(FaultWindow(fault.name, Window(start, end)))
     return sorted(windows, key=lambda fault: fault.window.start_ns)
+
+
+def backdate_outside_faults(record: RunRecord, operations: Sequence[Operation]) -> RunRecord:
+    """Returns the record with each outside fault beginning at the first of the failures that lead up to it.
+
+    Clients may notice a fault long before a readiness probe does, and their failures must not count as the
+    baseline. Failures that began before the window opened are not the fault's, and move nothing.
+    """
+    faults = list(record.faults)
+    for index, fault in enumerate(faults):
+        if not (fault.opened_at and fault.onset and record.load_started_at):
+            continue
+        opened_ns = to_history_ns(record, fault.opened_at)
+        onset_ns = to_history_ns(record, fault.onset)
+        earlier = select_invoked_within(operations, Window(opened_ns - MAX_FAILURE_GAP_NS, onset_ns))
+        failures = [op for op in earlier if op.outcome != "ok" and not is_unequal_cas(op)]
+        for failure in reversed(failures):
+            if (failure.completed or onset_ns) >= onset_ns - MAX_FAILURE_GAP_NS:
+                onset_ns = failure.start
+        if onset_ns >= opened_ns:
+            began_at = format_wall_ns(parse_wall_ns(record.load_started_at) + onset_ns)
+            faults[index] = msgspec.structs.replace(fault, began_at=began_at)
+    return msgspec.structs.replace(record, faults=tuple(faults))
 
 
 def list_begun_faults(record: RunRecord, end_ns: int) -> list[tuple[FaultRecord, Window]]:

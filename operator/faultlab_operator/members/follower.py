@@ -76,6 +76,8 @@ class MemberFollower:
         self.uid = uid
         """The uid of the member's pod."""
         self.view = MemberView(name=name, reachable=False)
+        self.answered_at: datetime | None = None
+        """When the latest poll that the member answered was sent."""
         self.lost_events = 0
         self._expired_id = 0
         self._http = http
@@ -147,6 +149,7 @@ class MemberFollower:
         """
         self._last_sent_poll += 1
         poll_number = self._last_sent_poll
+        sent_at = datetime.now(UTC)
         try:
             status = await self._request_status()
         except MemberUnreachable as error:
@@ -161,6 +164,7 @@ class MemberFollower:
         self._failures = 0
         if poll_number > self._last_answered_poll:  # otherwise a later poll has overtaken this one
             self._last_answered_poll = poll_number
+            self.answered_at = sent_at
             self._update_view(MemberView(self.name, reachable=True, status=status))
             if self.fetch_status is not None:
                 for event in self._changes.derive_events(status, datetime.now(UTC), time.monotonic_ns()):

@@ -186,9 +186,13 @@ class MembersHub:
 
     def get_admin_url(self, system: Key, member: str) -> str | None:
         """Returns the URL of a member's admin port; None if the member is not followed."""
-        cluster = self._clusters.get(system)
-        follower = None if cluster is None else cluster.followers.get(member)
+        follower = self._get_follower(system, member)
         return None if follower is None else follower.admin_url
+
+    def get_last_answer(self, system: Key, member: str) -> datetime | None:
+        """Returns when the latest poll that a member answered was sent; None if there was none."""
+        follower = self._get_follower(system, member)
+        return None if follower is None else follower.answered_at
 
     def is_settled(self, system: Key) -> bool:
         """Returns whether all members are ready and agree on the leader; False if none are expected."""
@@ -235,6 +239,10 @@ class MembersHub:
             yield
         finally:
             cluster.fast_poll_requests -= 1
+
+    def _get_follower(self, system: Key, member: str) -> MemberFollower | None:
+        cluster = self._clusters.get(system)
+        return None if cluster is None else cluster.followers.get(member)
 
     def _get_or_add_cluster(self, system: Key) -> _Cluster:
         return self._clusters.setdefault(system, _Cluster(system))

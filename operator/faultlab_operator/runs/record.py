@@ -107,13 +107,6 @@ class MachineCpu(msgspec.Struct, frozen=True):
     readings: tuple[CpuReading, ...]
 
 
-class MemberLocation(msgspec.Struct, frozen=True):
-    """The node on which a member ran."""
-
-    node: str
-    zone: str | None = None
-
-
 class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """`run.json`: everything about a run that is neither an operation nor an event."""
 
@@ -195,8 +188,6 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """The time spent on pulling images that did not count against the timeout."""
     aftermath: Aftermath | None = None
     """None unless the scenario expects `workResumes` or `errorsStop`, and the run got as far as settling."""
-    locations: dict[str, MemberLocation] = {}
-    """Where each member was first seen to run. Empty if not measured."""
     format: int = RUN_FORMAT
 
     @cached_property

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from faultlab.masking.manifests import describe_placeholder_problem
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.errors import Blocked, NotFound, Refused
+from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.scope import check_namespace
 from faultlab_operator.judge import expectations
@@ -52,7 +53,7 @@ async def find_refusals(services: Services, scenario: Scenario, seed: int) -> tu
     """
     if problem := await _describe_masked_values(services, scenario):
         return (problem,)
-    problems = [*_check_namespace_consent(services, scenario), *find_spec_errors(scenario)]
+    problems = [*_check_consent(services, scenario), *find_spec_errors(scenario)]
     problems += [
         *find_unsupported_expectations(scenario, services.cache),
         *find_faults_without_targets(scenario),
@@ -146,17 +147,19 @@ def _find_nemesis_errors(scenario: Scenario, cache: Cache) -> list[str]:
     return []
 
 
-def _check_namespace_consent(services: Services, scenario: Scenario) -> list[str]:
-    """Returns an error if the scenario has faults or raw pods, and its namespace has not opted in."""
-    if (
-        scenario.spec.timeline
-        or scenario.spec.nemesis
-        or any(is_plain(system.kind) for system in scenario.spec.systems)
-    ):
-        try:
+def _check_consent(services: Services, scenario: Scenario) -> list[str]:
+    """Returns an error if the installation allows none of a fault's kind, or if the scenario injects faults
+    or has raw pods, and its namespace has not opted in.
+    """
+    spec = scenario.spec
+    kinds = [FAULTS[entry.fault.kind] for entry in spec.timeline if not entry.fault.is_outside]
+    try:
+        for kind in kinds:
+            kind.check_installation(services)
+        if kinds or spec.nemesis or any(is_plain(system.kind) for system in spec.systems):
             check_namespace(scenario.metadata.namespace, services.cache)
-        except Refusal as error:
-            return [str(error)]
+    except Refusal as error:
+        return [str(error)]
     return []
 
 

@@ -95,8 +95,8 @@ def _iter_faults(scenario: Scenario) -> Iterator[TimelineFault]:
     """
     metadata = scenario.metadata
     for index, entry in enumerate(scenario.spec.timeline):
-        kind = FAULTS[entry.fault.kind]
-        if not kind.acts_throughout_run:
+        kind = FAULTS.get(entry.fault.kind)
+        if kind is None or not kind.acts_throughout_run:
             continue
         name = format_fault_name(metadata.name, index)
         # Whom an earlier fault hits is not known yet, so the hook must be prepared for every member.

@@ -67,8 +67,14 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
     entry = spec.timeline[index]
     rate = _estimate_rate(spec, observed)
     duration = choose_extended_duration(spec, entry, observed) or entry.fault.spec.duration
-    # The duration of a fault that replaces pods does not say how long it lasts.
-    if duration is None or not rate or entry.drawn or FAULTS[entry.fault.kind].replaces:
+    # The duration of a fault that replaces pods, or of a window, does not say how long the fault lasts.
+    if (
+        duration is None
+        or not rate
+        or entry.drawn
+        or entry.fault.is_outside
+        or FAULTS[entry.fault.kind].replaces
+    ):
         return ""
     needed = get_needed_operations(spec, observed.load)
     expected = int(rate * duration.seconds)

@@ -11,7 +11,7 @@ from typing import Any, Final
 SidePath = tuple[str | int, ...]
 
 _REFERENCE: Final = re.compile(r"timeline\.(0|[1-9][0-9]{0,3})")
-_SIDE_FIELDS: Final = ("target", "of", "towards", "with")
+_SIDE_FIELDS: Final = ("target", "of", "towards", "with", "sharedWith")
 _OTHER_CHOICES: Final = ("role", "part", "members", "labels", "follow")
 
 

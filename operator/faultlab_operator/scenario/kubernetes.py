@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from faultlab.contract.labels import SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.load import LoadOffer
+from faultlab.contract.run import OUTSIDE_FAULT
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.errors import KubeError, StorageError
@@ -119,7 +120,7 @@ class KubernetesEnvironment:
             elif scenario.status.phase == "Check":
                 await hook.close(is_over=True)
         document = read_verdict(run.directory)
-        faults = observation.observe_faults(scenario, cache, run.parsed_faults)
+        faults = observation.observe_faults(scenario, cache, run.parsed_faults, run.outside_faults.observe())
         if (scenario.status.phase or "Pending") != "Pending":
             run.diagnostics.observe(run.collector.systems, faults.values())
         if scenario.status.phase == "WarmUp":
@@ -207,7 +208,10 @@ class KubernetesEnvironment:
                     manifest["spec"]["duration"] = duration
                 if begins_at is not None:
                     manifest["metadata"]["annotations"] = {BEGIN_AT: format_time(begins_at)}
-                await self._apply_owned(manifest["kind"], manifest)
+                if manifest["kind"] != OUTSIDE_FAULT:
+                    await self._apply_owned(manifest["kind"], manifest)
+                elif begins_at is None:  # A window needs no lead, and the action is repeated when it is due.
+                    self._run.outside_faults.open(name, self._run.secrets.mask(manifest["spec"]))
             case CheckRecovery(index):
                 await self._check_recovery(index)
             case ChangeSystem(key, changed) if is_plain(key.kind):
@@ -353,7 +357,11 @@ class KubernetesEnvironment:
         self._run.plain[key] = self._run.plain[key]._replace(obj=obj)
 
     async def _heal(self, name: str) -> None:
-        """Annotates the named fault to heal at once, if it exists and belongs to this scenario."""
+        """Annotates the named fault to heal at once, if it exists and belongs to this scenario.
+
+        For an outside fault, it closes the window.
+        """
+        self._run.outside_faults.close(name)
         for kind in FAULTS:
             obj = self._services.cache.get(kind, self._namespace, name)
             if obj is not None and classify_ownership(obj, self._scenario, self._services.cache) == "ours":

@@ -271,10 +271,11 @@ def build_fault_manifest(
 
 
 def build_all_manifests(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
-    """Returns the manifests of the scenario's systems, its load and the faults of its timeline."""
+    """Returns the manifests of the scenario's systems, its load and the faults that its timeline creates."""
     faults = [
         build_fault_manifest(scenario, index, format_fault_name(scenario.metadata.name, index), seed)
-        for index in range(len(scenario.spec.timeline))
+        for index, entry in enumerate(scenario.spec.timeline)
+        if not entry.fault.is_outside
     ]
     systems = [build_system_manifest(scenario, system) for system in scenario.spec.systems]
     loads = [] if scenario.spec.load is None else [build_load_manifest(scenario, seed)]

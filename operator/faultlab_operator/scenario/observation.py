@@ -119,15 +119,21 @@ def _load_profile(scenario: Scenario, cache: Cache) -> LoadProfile:
 
 
 def observe_faults(
-    scenario: Scenario, cache: Cache, parsed: ParsedFaults | None = None
+    scenario: Scenario,
+    cache: Cache,
+    parsed: ParsedFaults | None = None,
+    outside: Mapping[str, ObservedFault] | None = None,
 ) -> dict[str, ObservedFault]:
     """Returns the state of each of the run's faults that exists, by name.
 
-    Only those that have changed since they were put into `parsed` are parsed again.
+    Only those that have changed since they were put into `parsed` are parsed again. `outside` has the faults
+    that have no resource.
     """
     parsed = {} if parsed is None else parsed
     faults: dict[str, ObservedFault] = {}
     for key in list_fault_keys(scenario):
+        if outside and key.name in outside:
+            faults[key.name] = outside[key.name]
         obj = cache.get(*key)
         if obj is None:
             continue
@@ -239,6 +245,7 @@ def _build_record(fault: FaultResource) -> FaultRecord:
         exempt_networks=status.exempt_networks,
         http=status.http_counts,
         members=status.present,
+        nodes=status.node_names,
         pods=tuple(sorted(FAULTS[fault.kind_name].touches(fault))) if status.is_true("Selected") else (),
         replacement=replaces(fault) if (replaces := FAULTS[fault.kind_name].replaces) else None,
     )

@@ -20,7 +20,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from faultlab.contract.load import LoadStatus
-from faultlab.contract.run import FaultRecord, Phase, Verdict
+from faultlab.contract.run import OUTSIDE_FAULT, FaultRecord, Phase, Verdict
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.selectors import MAX_NAMED_MEMBERS
@@ -76,6 +76,7 @@ from faultlab_operator.scenario.steady.timeouts import awaits_first_responses, a
 from faultlab_operator.scenario.wait_reasons import (
     describe_pulls,
     describe_rollout,
+    describe_unready_systems,
     explain_hopeless,
     explain_timeout,
 )
@@ -447,14 +448,17 @@ def _awaits_predecessor(context: _Context, scripted: Sequence[ScriptedFault], fa
     """Returns whether a fault of the same kind was to end before this one begins, and is not over yet.
 
     Most kinds refuse a second fault on the same members, which would end the run. A fault that replaces pods
-    has no planned end.
+    has no planned end. An outside fault overlaps with no other, whose effect would be taken for its own.
     """
     begins_ms, _ = fault.planned_ms
     for index, other in enumerate(scripted):
         observed = context.get_fault(index)
-        if other.kind == fault.kind and not (observed and observed.over):
+        is_exclusive = OUTSIDE_FAULT in (other.kind, fault.kind) or (
+            other.kind == fault.kind and not FAULTS[fault.kind].replaces
+        )
+        if is_exclusive and not (observed and observed.over):
             other_begins_ms, other_ends_ms = other.planned_ms
-            if other_begins_ms < other_ends_ms <= begins_ms and not FAULTS[fault.kind].replaces:
+            if other_begins_ms < other_ends_ms <= begins_ms:
                 return True
     return False
 
@@ -504,16 +508,20 @@ def _timeline_timeout_s(context: _Context, scripted: Sequence[ScriptedFault]) ->
     slack_s = CHANGE_TIMEOUT_S if context.spec.changes else WARM_UP_TIMEOUT_S + FAULT_SLACK_S
     slack_s += FAULT_SLACK_S * (len(scripted) - len(context.spec.timeline))
     slack_s += DELAY_PER_ENTRY_S * max(len(context.spec.timeline) - 1, 0)
-    slack_s += sum(_replacing_s(fault.record, context.now) for fault in context.observed.faults.values())
+    slack_s += sum(_open_ended_s(fault.record, context.now) for fault in context.observed.faults.values())
     return get_scripted_ms(context.spec) / 1000 + context.extended_s + slack_s
 
 
-def _replacing_s(fault: FaultRecord, now: datetime) -> float:
-    """Returns how long a fault has been replacing pods, which its own duration does not cover."""
-    if fault.replacement is None or fault.injected_at is None:
+def _open_ended_s(fault: FaultRecord, now: datetime) -> float:
+    """Returns how long a fault has lasted whose duration does not say when it ends.
+
+    That is one that replaces pods, or one that somebody else undoes.
+    """
+    began_at = fault.injected_at if fault.replacement else fault.opened_at
+    if began_at is None:
         return 0.0
     ended = parse_time(fault.healed_at) if fault.healed_at else now
-    return (ended - parse_time(fault.injected_at)).total_seconds()
+    return (ended - parse_time(began_at)).total_seconds()
 
 
 def _plan_nemesis(context: _Context, planned: Sequence[ScriptedFault | DrawnFault]) -> Step:
@@ -680,14 +688,22 @@ def _describe_failed_rollout(context: _Context, ended_faults: Sequence[int] | No
 def _plan_heal(context: _Context) -> Step:
     """Heals the open faults, and advances once all are closed or HEAL_TIMEOUT_S has passed.
 
-    An aborted run skips Settle.
+    After the loss of a node it waits up to RECOVERY_TIMEOUT_S, also for the systems to be ready again. A
+    service is not waited for, because its checks judge its recovery. An aborted run skips Settle.
     """
+    has_lost_node = any(fault.record.nodes for fault in context.observed.faults.values())
+    limit_s = RECOVERY_TIMEOUT_S if has_lost_node else HEAL_TIMEOUT_S
+    is_late = context.seconds_since("Heal") > limit_s
     open_faults = {name: fault for name, fault in context.observed.faults.items() if not fault.closed}
     if not open_faults:
+        must_return = has_lost_node and not context.observed.load.is_request_load
+        if must_return and (unready := describe_unready_systems(context.observed)):
+            reason = f"not ready again {limit_s:.0f} s after the loss of a node: {unready}"
+            return context.advance_to("FinalRead", reason) if is_late else context.wait()
         if not context.progress.broken_off:
             return context.advance_to("Settle")
         return context.advance_to("FinalRead" if context.observed.load.exists else "Check")
-    if context.seconds_since("Heal") > HEAL_TIMEOUT_S:
+    if is_late:
         # A fault may still be active, so settling would not show a recovery.
         broken = replace(context, progress=replace(context.progress, broken_off=True))
         reasons = [f"the heal of {name} was not verified in time" for name in open_faults]

@@ -21,13 +21,14 @@ from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, OperatorError, StorageError
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.judge.verdict_file import read_verdict
-from faultlab_operator.kube.conditions import set_condition
+from faultlab_operator.kube.conditions import has_condition, set_condition
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.cleanup import clean_up
 from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
 from faultlab_operator.scenario.environment import Observation, Progress
 from faultlab_operator.scenario.kubernetes import KubernetesEnvironment
 from faultlab_operator.scenario.other_loads import choose_load_name
+from faultlab_operator.scenario.outside_faults import describe_window
 from faultlab_operator.scenario.phases import Step, plan, should_clean_up
 from faultlab_operator.scenario.progress import build_report_url, read_progress, set_progress, set_verdict
 from faultlab_operator.scenario.resource import MAX_WARNINGS, Scenario, ScenarioSpec, ScenarioStatus
@@ -39,6 +40,8 @@ from faultlab_operator.services import Services
 log = logging.getLogger(__name__)
 
 KIND = "Scenario"
+WINDOW_OPEN = "WindowOpen"
+"""The condition that tells a script when to inject an outside fault, and when to undo it."""
 CLEANUP_RETRY_S = 1.0
 STORAGE_RETRY_S = 5.0
 ROLLOUT_POLL_S = 2.0
@@ -184,12 +187,33 @@ class ScenarioReconciler:
             problem = problem or describe_unready_systems(observed)
         problem = run.masker.mask(problem)
         self._set_conditions(scenario, step.progress, problem, () if document is None else document.notes)
+        if any(entry.fault.is_outside for entry in scenario.spec.timeline):
+            await self._announce_window(scenario, observed, run.masker)
         metadata = scenario.metadata
         changed = await self._services.kube.patch_status(
             KIND, metadata.namespace, metadata.name, status.wire(), uid=metadata.uid
         )
         if changed and step.progress.phase == "Done":
             await self._emit_verdict_event(scenario, status, document)
+
+    async def _announce_window(self, scenario: Scenario, observed: Observation, masker: Masker) -> None:
+        """Sets the condition WindowOpen in memory, and creates an Event if it changes."""
+        status = scenario.status
+        is_open, advice = describe_window(fault.record for fault in observed.faults.values())
+        advice = masker.mask(advice)
+        reason = "WindowOpened" if is_open else "WindowClosed"
+        obj = self._services.cache.get(KIND, scenario.metadata.namespace, scenario.metadata.name)
+        if obj is not None and is_open != has_condition(status.conditions, WINDOW_OPEN):
+            await self._services.kube.create_event(obj, "Normal", reason, advice)
+        status.conditions = set_condition(
+            status.conditions,
+            WINDOW_OPEN,
+            is_open,
+            reason,
+            advice,
+            generation=scenario.metadata.generation,
+            now=self._services.clock.now(),
+        )
 
     def _set_conditions(
         self, scenario: Scenario, progress: Progress, problem: str, notes: tuple[str, ...] = ()

@@ -6,6 +6,7 @@ from typing import Annotated, ClassVar, Final, Literal
 from pydantic import Field
 
 from faultlab.contract.own_client import CLIENT_WORKLOADS
+from faultlab.contract.run import OUTSIDE_FAULT
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import Repeat
 from faultlab_operator.loads.resource import LoadTestSpec
@@ -69,7 +70,7 @@ def _list_changeable_kinds() -> Iterable[str]:
 
 
 def _list_fault_kinds() -> Iterable[str]:
-    return FAULTS
+    return [*FAULTS, OUTSIDE_FAULT]
 
 
 def _list_external_kinds() -> list[str]:
@@ -189,15 +190,25 @@ class FaultSpec(OpenModel):
         "scenario's `timeout`.",
     )
     repeat: Repeat | None = None
+    instruction: Annotated[str, Field(max_length=400)] | None = Field(
+        default=None,
+        description="For an OutsideFault: what to do when its window opens. It is only shown, never run.",
+    )
 
 
 class Fault(Model):
     """A fault inline; it becomes a resource of its own, named after the scenario."""
 
     kind: Annotated[str, OneOf(_list_fault_kinds)] = Field(
-        description="The kind of fault; it decides which fields `spec` has."
+        description="The kind of fault; it decides which fields `spec` has. OutsideFault is no resource: it "
+        "reserves a window of `duration` in which you or another tool inject a fault."
     )
     spec: FaultSpec
+
+    @property
+    def is_outside(self) -> bool:
+        """Whether somebody else injects the fault, so that its kind is not in FAULTS."""
+        return self.kind == OUTSIDE_FAULT
 
 
 class TimelineEntry(Model):

@@ -36,7 +36,6 @@ from faultlab_operator.common.times import (
 )
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
-from faultlab_operator.core.nodes import locate_pod
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.judge.unrecovered import describe_members, select_required
 from faultlab_operator.loads.pod import get_load_pod_name
@@ -47,7 +46,6 @@ from faultlab_operator.runs.reading import read_record
 from faultlab_operator.runs.record import (
     HISTORY_FILE,
     MachineCpu,
-    MemberLocation,
     get_history_bytes,
     mask_secrets,
     write_record,
@@ -78,6 +76,7 @@ from faultlab_operator.scenario.nemesis.abilities import describe_left_out, find
 from faultlab_operator.scenario.nemesis.recovery import CatchUpCheck
 from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.observation import ParsedFaults, PlainObject, observe_faults
+from faultlab_operator.scenario.outside_faults import WINDOWS_FILE, OutsideFaults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run_record import (
     LoadInfo,
@@ -118,11 +117,13 @@ class OngoingRun:
             agents, lambda: self._iter_all_pods(scenario), lambda: self._list_siblings(scenario)
         )
         self.traffic = RunTraffic(services, agents, scenario, self.collector.systems)
+        self.outside_faults = OutsideFaults(
+            services, self.collector.systems, self.traffic.traces, directory / WINDOWS_FILE
+        )
         self.hooks = create_run_hooks(services, agents, scenario)
         self.endpoints = EndpointsSampler(services.kube, scenario.metadata.namespace)
         self.diagnostics = DiagnosticsCollector(services, scenario, directory)
         self._restarts = RestartLog()
-        self._locations: dict[str, MemberLocation] = {}
         self.judge: JudgeProcess | None = None
         self.load_started_at: str | None = None
         self.history_complete = False
@@ -233,19 +234,12 @@ class OngoingRun:
                 self._first_effects.setdefault(fault.name, fault.does)
 
     def watch_pods(self, scenario: Scenario, faults: Iterable[ObservedFault]) -> None:
-        """Records the members' nodes and the restarts that no fault caused, and starts sampling the load's
-        Service's endpoints.
+        """Records the restarts that no fault caused, and starts sampling the load's Service's endpoints.
 
         Call it while the load runs.
         """
         killed = list(chain.from_iterable(fault.kills for fault in faults))
-        pods = self._list_member_pods()
-        self._restarts.add(time.time_ns(), pods, killed)
-        for pod in pods:
-            if location := locate_pod(self._services.cache, pod):
-                self._locations.setdefault(
-                    pod["metadata"]["name"], MemberLocation(location.node, location.zone)
-                )
+        self._restarts.add(time.time_ns(), self._list_member_pods(), killed)
         key = get_loaded_system(scenario)
         if key is not None and (system := self.collector.systems.get(key)) is not None:
             port = SYSTEMS[key.kind].topology.client_port(system)
@@ -484,7 +478,6 @@ class OngoingRun:
             endpoints=self.endpoints.to_record() or self._earlier_endpoints,
             restarts=self._restarts.to_record() or self._earlier_restarts,
             corrupted=find_corrupted_pods(faults),
-            locations=self._locations,
             history_bytes=get_history_bytes(self.directory),
             event_count=self.recorder.written,
         )
@@ -539,7 +532,6 @@ class OngoingRun:
             self._earlier_links = record.links
             self._earlier_endpoints = record.endpoints
             self._earlier_restarts = record.restarts
-            self._locations = record.locations
             self.not_serving = record.not_serving
             self._aftermath.record = record.aftermath
             self.missed = record.missed

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Any
 
-from faultlab.contract.run import FaultRecord
+from faultlab.contract.run import OUTSIDE_FAULT, FaultRecord
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.runs.record import RunRecord
@@ -162,5 +162,6 @@ def _build_recorded_spec(scenario: Scenario, manifests: Mapping[Key, Mapping[str
             system = {"apiVersion": manifest["apiVersion"], "kind": key.kind, "metadata": {"name": key.name}}
             spec["systems"].append({**system, "spec": manifest.get("spec") or {}})
     for entry in spec["timeline"]:
-        entry["fault"]["spec"] = fill_defaults(entry["fault"]["kind"], entry["fault"]["spec"])
+        if entry["fault"]["kind"] != OUTSIDE_FAULT:
+            entry["fault"]["spec"] = fill_defaults(entry["fault"]["kind"], entry["fault"]["spec"])
     return spec

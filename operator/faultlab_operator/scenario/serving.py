@@ -96,7 +96,7 @@ class ServingMonitor:
         if self._healed_at is None:
             return {}
         standbys = {name for name in self._views if not self._baseline.was_ready.get(name, True)}
-        promotions = sum(_is_ready(self._views[name]) for name in standbys)
+        promotions = sum(is_member_ready(self._views[name]) for name in standbys)
         problems: dict[str, str] = {}
         for name, view in self._views.items():
             if not self._baseline.was_reachable.get(name, True):
@@ -105,7 +105,7 @@ class ServingMonitor:
                 problems[name] = instability
             elif not view.reachable:
                 problems[name] = "it does not answer"
-            elif _is_ready(view):
+            elif is_member_ready(view):
                 if failure := self._describe_failure(name):
                     problems[name] = failure
             elif name in standbys:
@@ -122,14 +122,16 @@ class ServingMonitor:
 
     def is_restarting(self, member: str, pod: Pod | None, faults_began: datetime) -> bool:
         """Returns whether the member was killed or replaced, and is not ready yet."""
-        if _is_ready(self._views[member]):
+        if is_member_ready(self._views[member]):
             return False
         return pod is None or was_restarted(pod, faults_began)
 
     def _record_baseline(self) -> None:
         """Notes which members were ready or reachable before the first fault, and their usual refusals."""
         for name, view in self._views.items():
-            self._baseline.was_ready[name] = self._baseline.was_ready.get(name, False) or _is_ready(view)
+            self._baseline.was_ready[name] = self._baseline.was_ready.get(name, False) or is_member_ready(
+                view
+            )
             self._baseline.was_reachable[name] = (
                 self._baseline.was_reachable.get(name, False) or view.reachable
             )
@@ -169,7 +171,7 @@ def build_server_view(pod: Pod) -> MemberView:
     return MemberView(name, True, MemberStatus(system="server", member=name, ready=is_pod_ready(pod)))
 
 
-def _is_ready(view: MemberView) -> bool:
+def is_member_ready(view: MemberView) -> bool:
     """Returns whether the member is reachable and reports itself as ready."""
     return view.reachable and view.status is not None and view.status.ready
 

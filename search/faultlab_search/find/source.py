@@ -8,6 +8,7 @@ from typing import Final
 
 import yaml
 
+from faultlab.contract.run import OUTSIDE_FAULT
 from faultlab.masking.manifests import mask_manifest
 from faultlab.masking.masker import mask_text
 from faultlab_cli.alternatives.variants import RunRequest, apply_request
@@ -45,6 +46,13 @@ def read_source(request: RunRequest, destination: Destination) -> Source:
         raise CliError(f"{file} has several Scenarios: choose one with --only NAME")
     written = copy.deepcopy(manifest.document)
     spec = written.get("spec") or {}
+    for entry in get_list_entries(spec, "timeline"):
+        match entry.get("fault"):
+            case {"kind": str(kind)} if kind in (OUTSIDE_FAULT, "NodeFault"):
+                raise CliError(
+                    f"{file}: find repeats and shrinks only its own faults on pods, and the timeline has the "
+                    f"kind {kind}: use `faultlab run`, or leave that entry out"
+                )
     notes = ["The nemesis is left out, because find chooses the faults."] if spec.get("nemesis") else []
     match spec.get("load"):
         case {"system": {"kind": LockComparison.kind_name}}:

@@ -76,6 +76,26 @@ def other_fault(run: Run, _: re.Match[str]) -> Values:
         )
 
 
+def _has_recorded(run: Run, fault: Fault, field: str, names: str) -> bool:
+    """Returns whether `run.json` has exactly these names in a field of the fault."""
+    (record,) = (record for record in run.record["faults"] if record["name"] == fault.event["subject"])
+    return set(split_names(names)) == set(record.get(field) or ())
+
+
+@rule(r"^At <time> the machines? (.*?), with (.*), (?:was|were) (?:cut off|powered off|drained) for <time>")
+def node_fault(run: Run, match: re.Match[str]) -> Values:
+    for fault in run.faults:
+        if _has_recorded(run, fault, "nodes", match[2]) and _has_recorded(run, fault, "pods", match[3]):
+            yield format_time(fault.start), match[2], match[3], format_duration(fault.end - fault.start)
+
+
+@rule(r"^At <time> an outside fault stopped (.*) for <time>")
+def outside_fault(run: Run, match: re.Match[str]) -> Values:
+    for fault in run.faults:
+        if _has_recorded(run, fault, "pods", match[2]):
+            yield format_time(fault.start), match[2], format_duration(fault.end - fault.start)
+
+
 _HIT = r"\w+-[\w-]+(?: \(container [\w-]+\))?"
 _HITS = rf"{_HIT}(?:(?:, | and ){_HIT})*"
 

@@ -1215,7 +1215,9 @@ spec:
                       description: A fault inline; it becomes a resource of its own, named after the scenario.
                       properties:
                         kind:
-                          description: The kind of fault; it decides which fields `spec` has.
+                          description: 'The kind of fault; it decides which fields `spec` has. OutsideFault
+                            is no resource: it reserves a window of `duration` in which you or another
+                            tool inject a fault.'
                           enum:
                           - NetworkPartition
                           - ProcessFault
@@ -1227,6 +1229,7 @@ spec:
                           - PodFault
                           - HttpFault
                           - NodeFault
+                          - OutsideFault
                           type: string
                         spec:
                           description: The spec of the fault's kind, with all fields of that kind; validated
@@ -1309,6 +1312,11 @@ spec:
                               required:
                               - times
                               type: object
+                            instruction:
+                              maxLength: 400
+                              type: string
+                              description: 'For an OutsideFault: what to do when its window opens. It
+                                is only shown, never run.'
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       required:

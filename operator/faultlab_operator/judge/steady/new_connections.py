@@ -201,7 +201,7 @@ def _find_leaving_windows(record: RunRecord, endpoints: ServiceEndpoints) -> Ite
                 continue
             if fault.replacement is not None:
                 wall_times = {pod.name: pod.removed_at for pod in fault.replacement.removed}
-            elif fault.action == "kill":
+            elif fault.may_kill:
                 wall_times = {pod: fault.onsets.get(pod, fault.onset) for pod in fault.pods or fault.onsets}
             else:
                 continue

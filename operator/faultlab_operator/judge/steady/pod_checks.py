@@ -130,14 +130,15 @@ def _was_kept_down(restart: Restart, time_ns: int, record: RunRecord) -> bool:
     """Returns whether a kill that kept the container down explains this restart.
 
     Such a kill keeps the next container paused until the heal, and its liveness probe may then kill it too.
+    The kubelet of a lost node reports its containers' ends only once it is back.
     """
     for fault in record.faults:
-        if fault.action != "kill" or not (fault.kept_down and fault.onset and fault.healed_at):
+        if not ((fault.may_kill or fault.nodes) and fault.kept_down and fault.onset and fault.healed_at):
             continue
         is_target = restart.pod in (fault.pods or ())
         is_same = fault.containers.get(restart.pod, restart.container) == restart.container
         end_ns = to_history_ns(record, fault.healed_at)
-        if _was_stopped(restart):
+        if _was_stopped(restart) or fault.nodes:
             end_ns += AFTERMATH_NS
         if is_target and is_same and to_history_ns(record, fault.onset) <= time_ns < end_ns:
             return True

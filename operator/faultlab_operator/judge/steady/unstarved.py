@@ -41,7 +41,7 @@ class UnstarvedClassifier(RequestClassifier):
         """Returns the length of a recovery without the delays of killed pods and of one failover."""
         healed_ns = recovery.period.windows[0].start_ns
         recovering = Window(healed_ns, healed_ns + recovery.after_ns)
-        killed = set[str]().union(*(fault.onsets for fault in record.faults if fault.action == "kill"))
+        killed = set[str]().union(*(fault.onsets for fault in record.faults if fault.may_kill))
         start_ns = self.starvation.pod_delay_ns(killed, recovering, assume_cpu_bound=recovery.is_confirmed)
         failover_ns = self.starvation.delay_ns(recovering) if recovery.is_confirmed else 0
         return recovery.after_ns - start_ns - failover_ns

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -18,13 +19,15 @@ from faultlab_operator.common.formatting import (
 )
 from faultlab_operator.common.workloads import MAX_NAMED, summarize_pods
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.reachability import compute_reachability, find_system_hit_by
+from faultlab_operator.judge.reachability import compute_reachability, find_system_hit_by, list_members_hit
 from faultlab_operator.judge.replaced_pods import describe_unready, never_recovered
 from faultlab_operator.judge.story.topology import describe_links, describe_partition
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import Sentence
+
+_DONE_TO_NODES: Final = {"isolate": "cut off", "powerOff": "powered off", "drain": "drained"}
 
 
 def describe_fault(fault: FaultRecord, record: RunRecord, window: Window) -> list[Sentence]:
@@ -38,6 +41,9 @@ def describe_fault(fault: FaultRecord, record: RunRecord, window: Window) -> lis
 
 def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> list[Sentence]:
     """Describes a fault's start in one sentence, or in one for each time at which a pause or a kill hit."""
+    if fault.opened_at or fault.nodes:
+        clause = _describe_loss(fault, record, window)
+        return [Sentence(window.start_ns, f"At {format_history_time(window.start_ns)} {clause}.")]
     if fault.replacement is not None:
         clause = _describe_removal(fault, fault.replacement, record, window)
         return [Sentence(window.start_ns, f"At {format_history_time(window.start_ns)} {clause}.")]
@@ -78,13 +84,14 @@ def describe_restarts(fault: FaultRecord, fenced: Collection[str] = ()) -> list[
     """Returns a sentence for each pod that restarted during the fault, unless the system had `fenced` it.
 
     A restart turns a pause or a partition into a crash, so the run shows something other than was planned.
+    On a lost node it is part of the fault.
     """
     unexpected = ", although the fault did not kill it; a liveness probe may have failed"
     cause = f"; {fault.restart_cause}" if fault.restart_cause else unexpected
     return [
         f"A container of {pod} was restarted {format_times(count)} during the fault{cause}."
         for pod, count in fault.restarts.items()
-        if pod not in fenced
+        if pod not in fenced and not fault.nodes
     ]
 
 
@@ -140,6 +147,18 @@ def _describe_process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) 
         if record.workloads and len(members) > MAX_NAMED:
             subject = f"{summarize_pods(members, record.workloads)} were"
         yield Sentence(window.start_ns, f"At {time_text} {subject} {action} {_format_length(fault, window)}.")
+
+
+def _describe_loss(fault: FaultRecord, record: RunRecord, window: Window) -> str:
+    """Describes in a clause which members an outside fault stopped, or which machines a fault took away."""
+    members = summarize_pods(list_members_hit(fault, record), record.workloads) or "no member"
+    machines = f"the {pluralize(len(fault.nodes), 'machine')} {join_names(fault.nodes)}"
+    lasted = _format_length(fault, window)
+    if fault.opened_at:
+        lost = f", and Kubernetes lost {machines}" if fault.nodes else ""
+        return f"an outside fault stopped {members} {lasted}{lost}"
+    verb = pluralize(len(fault.nodes), "was", "were")
+    return f"{machines}, with {members}, {verb} {_DONE_TO_NODES[fault.action]} {lasted}"
 
 
 def _format_length(fault: FaultRecord, window: Window) -> str:

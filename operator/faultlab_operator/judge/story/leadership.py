@@ -172,7 +172,7 @@ class LeadershipNarrator:
 
     def _describe_old_leader(self, old: LeadershipPeriod) -> Iterator[Sentence]:
         """Yields when the old leader stepped down, or that it did not, if it was disabled or replaced."""
-        kills_process = self.fault.action == "kill" or self.fault.restart_cause or self.fault.replacement
+        kills_process = self.fault.may_kill or self.fault.restart_cause or self.fault.replacement
         if kills_process and old.leader in self.fault.onsets:
             return  # A dead process reports no end of its leadership, and believes nothing.
         new = self.elected[0] if self.elected else None

@@ -43,7 +43,10 @@ from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import ReportSection
 
 REPLACEMENT_NS: Final = 10 * NS_PER_S
-"""The time in which operations are counted for a fault that replaces pods, which cannot be extended."""
+"""The time in which operations are counted for a fault that replaces pods or comes from outside.
+
+Neither can be extended.
+"""
 _AFTER_THE_FAULTS: Final = {"Heal": "the heal", "Settle": "the settling"}
 
 
@@ -138,7 +141,8 @@ class StoreSubject:
         for fault in faults:
             window = fault.window
             minimum = needed
-            if any(recorded.replacement for recorded in record.faults if recorded.name == fault.name):
+            recorded = next(candidate for candidate in record.faults if candidate.name == fault.name)
+            if recorded.replacement or recorded.opened_at:
                 window = Window(window.start_ns, max(window.end_ns, window.start_ns + REPLACEMENT_NS))
             if fault.name in drawn_kinds:
                 windows_by_kind.setdefault(drawn_kinds[fault.name], []).append(window)

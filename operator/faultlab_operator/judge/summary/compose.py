@@ -89,6 +89,8 @@ def _find_cause(run: RecordedRun, damaged: Sequence[CheckRecord], story: Story) 
     if record.load_started_at is None or not run.operations:
         return Blame("")
     faults = list(_list_suspects(run))
+    if not faults and any(fault.opened_at for fault in record.faults):
+        return Blame("The lab saw no effect of the outside fault.")
     damages = _select_datable_damage(damaged)
     cause = (
         assign_blame(damages, faults) if damages else describe_withstood_fault(faults, story.hardest_fault)

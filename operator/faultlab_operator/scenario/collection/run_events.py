@@ -32,6 +32,7 @@ from faultlab_operator.scenario.fault_length import (
     get_needed_operations,
 )
 from faultlab_operator.scenario.manifests import format_fault_name
+from faultlab_operator.scenario.outside_faults import describe_window
 from faultlab_operator.scenario.raw.changes import describe_change
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.spec_patches import group_changes
@@ -205,6 +206,10 @@ def record_fault(recorder: Recorder, fault: ObservedFault, now: str) -> None:
                 detail=_format_edges(type_, record),
                 facts=facts,
             )
+    if record.opened_at:
+        is_open, advice = describe_window([record])
+        type_ = "WindowOpened" if is_open else "WindowClosed"
+        recorder.add("scenario", type_, advice, record.closed_at or record.opened_at, subject=record.name)
     _record_impact(recorder, record, now)
     if record.replacement is not None:
         _record_replacement(recorder, record.name, record.replacement)

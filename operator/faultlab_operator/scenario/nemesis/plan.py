@@ -214,6 +214,8 @@ def find_plan_errors(spec: ScenarioSpec, seed: int) -> list[str]:
             )
         if fields.get("paused"):
             errors.append(f"timeline[{index}]: a paused fault would never begin: leave paused out")
+        if entry.fault.is_outside:
+            errors += [f"timeline[{index}]: {error}" for error in _iter_window_errors(spec, entry)]
     if spec.nemesis is not None:
         shortest, longest = spec.nemesis.interval_ms
         if not 1000 <= shortest <= longest <= 3_600_000:
@@ -241,6 +243,30 @@ def find_plan_errors(spec: ScenarioSpec, seed: int) -> list[str]:
             f"the faults take {total_ms / 1000:.0f} s, and timeout is {spec.timeout}: write a longer timeout"
         )
     return errors
+
+
+def _iter_window_errors(spec: ScenarioSpec, entry: TimelineEntry) -> Iterator[str]:
+    """Yields what is wrong with an entry that reserves a window for an outside fault."""
+    fields = entry.fault.spec.wire()
+    unknown = [*fields.keys() - {"duration", "instruction", "selector"}]
+    unknown += [f"selector.{name}" for name in fields.get("selector", {}).keys() - {"system"}]
+    if entry.extend_up_to:
+        unknown.append("extendUpTo")
+    if unknown:
+        yield f"a window takes only duration, instruction and selector.system: leave {min(unknown)} out"
+    begins_ms, ends_ms = ScriptedFault(entry.fault.kind, entry).planned_ms
+    if not 1000 <= ends_ms - begins_ms <= MAX_EXTENDED.ms:
+        yield f"a window's duration must be between 1s and {MAX_EXTENDED}: write for example duration: 2m"
+    others = [
+        fault.planned_ms
+        for fault in plan_faults(spec, seed=0)
+        if isinstance(fault, ScriptedFault) and fault.entry is not entry
+    ]
+    if spec.changes or any(start_ms < ends_ms and begins_ms < end_ms for start_ms, end_ms in others):
+        yield (
+            "the lab could not tell the outside fault's effect from its own doing: write no changes, and no "
+            "other fault during the window"
+        )
 
 
 def _has_overlapping_shapes(nemesis: Nemesis) -> bool:

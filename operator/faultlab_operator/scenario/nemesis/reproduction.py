@@ -106,8 +106,9 @@ def _build_timeline(record: RunRecord, *, has_one_leader: bool) -> list[dict[str
 def _format_start(record: RunRecord, fault: FaultRecord) -> str:
     """Returns the time from the end of the warm-up to the fault's injection, as a timeline's `at`."""
     origin = next(phase.started_at for phase in record.phases if phase.name == "Fault")
-    assert fault.injected_at is not None
-    return f"{max((parse_time(fault.injected_at) - parse_time(origin)).total_seconds(), 0):.1f}s"
+    began_at = fault.opened_at or fault.injected_at
+    assert began_at is not None
+    return f"{max((parse_time(began_at) - parse_time(origin)).total_seconds(), 0):.1f}s"
 
 
 def _choose_timeout(written: str, timeline: Sequence[dict[str, Any]]) -> str:

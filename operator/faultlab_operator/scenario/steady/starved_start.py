@@ -27,7 +27,7 @@ def measure_starved_start_s(machines: Iterable[MachineCpu], faults: Iterable[Fau
     for fault in faults:
         if fault.healed_at:
             healed_ns = max(healed_ns, parse_wall_ns(fault.healed_at))
-            killed.update(fault.onsets if fault.action == "kill" else ())
+            killed.update(fault.onsets if fault.may_kill else ())
     longest_ns = 0
     if killed:
         for machine in machines:

@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -68,6 +69,7 @@ class FakeHub:
         self.lost = 0
         self.followed: dict[str, str] = {}
         self.views: dict[str, MemberView] = {}
+        self.last_answers: dict[str, datetime] = {}
         self.events = [elected(1)]
 
     def subscribe(self, _system: Key, callback: Any) -> Any:
@@ -85,6 +87,9 @@ class FakeHub:
 
     def get_views(self, _system: Key) -> dict[str, MemberView]:
         return self.views
+
+    def get_last_answer(self, _system: Key, member: str) -> datetime | None:
+        return self.last_answers.get(member)
 
     def get_status(self, _namespace: str, name: str) -> LoadStatus | None:
         if self.phase is None:
