@@ -166,6 +166,11 @@ SHOWS: dict[str, Callable[[dict[str, Any]], None]] = {
 """Further assertions on the verdicts of some scenarios, beyond the Pass."""
 
 
+def _needs_several_nodes(scenario: Path) -> bool:
+    """Returns whether the scenario has a fault on nodes, which the embedded world refuses."""
+    return bool(re.search(r"\bkind: NodeFault\b", scenario.read_text()))
+
+
 def _marks(path: Path) -> list[pytest.MarkDecorator]:
     name = path.stem
     marks = [] if name in FRUGAL else [NEEDS_A_CORE]
@@ -173,7 +178,9 @@ def _marks(path: Path) -> list[pytest.MarkDecorator]:
         marks.append(pytest.mark.essential)
     if name in CERTAIN:
         marks.append(pytest.mark.certain)
-    if name in ALSO_ON_KIND or MAIN_SYSTEMS.search(path.read_text()):
+    if _needs_several_nodes(path):
+        marks.append(pytest.mark.kind)
+    elif name in ALSO_ON_KIND or MAIN_SYSTEMS.search(path.read_text()):
         marks.append(pytest.mark.also_on_kind)
     if name in EXTENDED:
         marks.append(pytest.mark.extended)

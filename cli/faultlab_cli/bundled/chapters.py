@@ -18,7 +18,7 @@ CHAPTERS: Final[Mapping[str, str]] = {
     "Clocks & Ordering": "timestamps-* raft-clock-* quorum-last-writer-wins quorum-vector-clocks",
     "Failure Modes": "nemesis-* raft-slow-* raft-lossy-network raft-fsync-fails raft-leader-disk-full "
     "raft-leader-paused raft-leader-starved redis-power-failure rolling-kills zone-goes-dark "
-    "byzantine-* raft-leader-lies retry-* optional-dependency",
+    "byzantine-* raft-leader-lies retry-* optional-dependency *-node-loss *-zone-loss",
     "Message Queues & Event-Driven Architecture": "dual-write-* outbox-skips delivery* queue-or-log "
     "consumers-on-* log-retention broker-*",
     "Key Theorems & Results": "cap cap-* pacelc",
