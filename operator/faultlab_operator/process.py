@@ -180,6 +180,7 @@ class Operator:
         self._run_in_background(
             self._queue.run(upgrading),
             *(reconciler.run() for reconciler in systems.values()),
+            *(kind.api.sweep(services) for kind in FAULTS.values() if kind.api and kind.api.sweep),
             self._relist_periodically(),
             RunRetention(services, self._store).run(),
             keep_trimmed(),

@@ -8,7 +8,7 @@ A kind can also work throughout a scenario's run (`RunHook`), and add to its ver
 """
 
 import random
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, Protocol, TypeVar
@@ -196,6 +196,8 @@ class ApiFault(NamedTuple, Generic[FaultT]):
     """
     applies: Callable[[FaultT], bool] = lambda _: True
     """Returns whether the fault is carried out this way, if agents carry out the kind's other faults."""
+    sweep: Callable[["Services"], Coroutine[Any, Any, None]] | None = None
+    """Runs as long as the operator, and undoes what deleted faults have left in the API server."""
 
 
 class Admission(NamedTuple):

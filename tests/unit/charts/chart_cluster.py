@@ -39,6 +39,7 @@ class Cluster:
         """Installs or upgrades, and waits until the roles are in force; gives what Helm says."""
         command = ["upgrade", "--install", "faultlab", str(CHART), "--create-namespace", "--values", "-"]
         command.append("--reset-values")  # else an upgrade without values has those of the last one
+        command.append("--no-hooks")  # No Job would ever finish here.
         done = self.helm(*command, *arguments, values=values)
         assert done.returncode == 0, done.stderr
         if not arguments:
@@ -65,7 +66,7 @@ class Cluster:
 
     def uninstall(self) -> None:
         self._installed = None
-        done = self.helm("uninstall", "faultlab")
+        done = self.helm("uninstall", "faultlab", "--no-hooks")
         assert done.returncode == 0, done.stderr
 
     def path(self, obj: Object) -> str:

@@ -633,7 +633,7 @@ spec:
                       type: string
                     containers:
                       default: []
-                      description: 'For powerOff: the IDs of the containers that die.'
+                      description: 'For powerOff and drain: the IDs of the containers that end.'
                       items:
                         maxLength: 253
                         type: string

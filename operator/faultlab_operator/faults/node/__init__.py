@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from faultlab_operator.faults.contract import Admission, FaultKind, Variant, Verb
-from faultlab_operator.faults.node import consent, cut, selection
+from faultlab_operator.faults.contract import Admission, ApiFault, FaultKind, Variant, Verb
+from faultlab_operator.faults.node import consent, cordon, cut, drain, selection
 from faultlab_operator.faults.node.resource import NodeFault
 from faultlab_operator.faults.roles import get_targets
 
@@ -46,6 +46,12 @@ FAULT: Final[FaultKind[NodeFault]] = FaultKind(
     injections=cut.build_injections,
     prove=cut.prove,
     measure=cut.measure,
+    api=ApiFault(
+        prepare=drain.check_pods,
+        step=drain.step,
+        applies=lambda fault: fault.spec.action == "drain",
+        sweep=cordon.sweep,
+    ),
     obstacles=consent.OBSTACLES | selection.OBSTACLES,
     makes=lambda fault: _VERBS[fault.spec.action].done,
     kills=_list_killed_containers,

@@ -128,7 +128,7 @@ class HitPod(Model):
     containers: list[Name] = Field(
         default_factory=list,
         max_length=MAX_CONTAINERS,
-        description="For powerOff: the IDs of the containers that die.",
+        description="For powerOff and drain: the IDs of the containers that end.",
     )
     budget: Name | None = Field(
         default=None, description="For drain: the PodDisruptionBudget that refuses its eviction."

@@ -129,7 +129,7 @@ async def find_pods(services: "Services", _agents: "Agents", fault: NodeFault, s
                 namespace=metadata["namespace"], name=metadata["name"], uid=metadata["uid"], node=node.name
             )
             hit = found.setdefault(hit.uid, hit)
-            if fault.spec.action == "powerOff":
+            if fault.spec.action != "isolate":
                 ids = filter(
                     None, (container.get("containerID") for container in list_container_statuses(pod))
                 )
