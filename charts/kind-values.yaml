@@ -7,12 +7,33 @@ pages:
     nodePorts:
       pages: 30080
       locust: 30089
-# The nodes share one machine, which a system under load can fill. Faults must still be renewed in time.
+nodeFaults:
+  enabled: true
+# The operator and the loads run on the control plane, so that any worker can go. With two cores, Kubernetes leaves
+# 1050m of CPU there. Operator and agent get the most: the nodes share one machine, which a system under load can
+# fill, and faults must still be renewed in time. The rest fits 25 pods of loads.
 operator:
   resources:
     requests:
-      cpu: 500m
+      cpu: 250m
+  tolerations: &controlPlaneTaint
+    - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+  # Only preferred, so that an operator whose volume is on a worker stays there.
+  affinity:
+    nodeAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - weight: 100
+          preference:
+            matchExpressions:
+              - {key: node-role.kubernetes.io/control-plane, operator: Exists}
 agent:
   resources:
     requests:
-      cpu: 500m
+      cpu: 300m
+loads:
+  scheduling:
+    nodeSelector:
+      node-role.kubernetes.io/control-plane: ""
+    tolerations: *controlPlaneTaint
+    resources:
+      requests: {cpu: 20m, memory: 64Mi}

@@ -31,6 +31,8 @@ CONTEXT=kind-$CLUSTER
 RELEASE=faultlab
 RELEASE_NAMESPACE=faultlab-system
 SYSTEMS_NAMESPACE=faultlab
+# Marks the workers that have had their labels, so that a label that the user has removed since does not come back.
+LABELLED=faultlab.dev/kind-labelled
 VERSION=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' workloads/faultlab/__init__.py)
 # With its registry, since Podman would otherwise put it under localhost/, where the nodes do not look.
 IMAGE=docker.io/faultlab/faultlab:$VERSION
@@ -358,6 +360,25 @@ explain_unready_nodes() {
   fail "  more:  make kind-logs"
 }
 
+# Gives each worker a zone and the consent to node faults, once. A label that is there keeps its value.
+label_workers() {
+  local node label zones=(a b c) index=0
+  for node in $(list_nodes | grep -E -e '-worker[0-9]*$'); do
+    for label in "topology.kubernetes.io/zone=zone-${zones[index % 3]}" faultlab.dev/chaos=enabled "$LABELLED=true"; do
+      kubectl --context "$CONTEXT" label nodes --selector "kubernetes.io/hostname=$node,!$LABELLED,!${label%=*}" "$label" ||
+        return 1
+    done
+    index=$((index + 1))
+  done
+}
+
+# DNS and new volumes must outlive any worker. Both tolerate the control plane, but start on the first Ready node.
+pin_cluster_services() {
+  local patch='{"spec":{"template":{"spec":{"nodeSelector":{"node-role.kubernetes.io/control-plane":""}}}}}'
+  kubectl --context "$CONTEXT" --namespace kube-system patch deployment coredns --patch "$patch" &&
+    kubectl --context "$CONTEXT" --namespace local-path-storage patch deployment local-path-provisioner --patch "$patch"
+}
+
 # host_url NODE_PORT: where this machine's browsers reach a node port, as the cluster was made; empty if nowhere.
 host_url() {
   local port
@@ -479,6 +500,8 @@ up() {
   ensure_cluster
   step "building $IMAGE" build_image || exit 1
   step "waiting until all nodes are ready" nodes_ready || explain_unready_nodes
+  step "giving the workers zones and the consent to node faults" label_workers || exit 1
+  step "keeping DNS and the volumes' provisioner on the control plane" pin_cluster_services || exit 1
   step "loading it into the nodes" load_image || explain_failed_load
   step "installing the chart, waiting until all is ready" install_chart || explain_failed_install
   kubectl config set-context "$CONTEXT" --namespace "$SYSTEMS_NAMESPACE" >>"$LOG"

@@ -67,6 +67,11 @@ operator:
   # -- PriorityClass of the pod; empty means none.
   priorityClassName: ""
 
+loads:
+  # -- The default `nodeSelector`, `tolerations`, `affinity`, `topologySpreadConstraints` and `resources` of every
+  # load's pod, and of a comparison's clients, guard and dashboard. A load that chooses its own nodes gets none of them.
+  scheduling: {}
+
 artifacts:
   persistence:
     # -- Whether runs' files outlive the operator's pod: a PersistentVolumeClaim `faultlab-artifacts`. Without it they

@@ -73,6 +73,10 @@ spec:
             {{- end }}
             - name: FAULTLAB_IMAGE_PULL_POLICY
               value: {{ include "faultlab.pullPolicy" . }}
+            {{- with (.Values.loads | default dict).scheduling }}
+            - name: FAULTLAB_LOAD_SCHEDULING
+              value: {{ toJson . | quote }}
+            {{- end }}
             - name: FAULTLAB_NAMESPACES
               value: {{ join "," .Values.operator.watchNamespaces | quote }}
             {{- if (.Values.nodeFaults).enabled }}

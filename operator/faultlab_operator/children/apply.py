@@ -8,6 +8,7 @@ from faultlab.contract.member import MemberStatus
 from faultlab_kube.objects import get_status
 from faultlab_operator.children.common import IMAGE_ID, compute_digest
 from faultlab_operator.children.ownership import adopt_volumes, is_terminating, list_own_pods
+from faultlab_operator.children.scheduling import check_pod, postpone_spread
 from faultlab_operator.core import Key
 from faultlab_operator.services import Services
 
@@ -20,6 +21,8 @@ class _AppliedChildren(NamedTuple):
 
     children_digest: str
     """A digest of the children, and of the uids of their pods."""
+    checked_digest: str
+    """A digest of the StatefulSets, whose pods were found valid."""
     generations: Mapping[str, int | None]
     """The StatefulSets' generations after the apply; a different one means that somebody changed a spec."""
     applied_at: float
@@ -55,36 +58,45 @@ class ChildrenApplier:
     async def apply(self, key: Key, uid: str, children: Sequence[dict[str, Any]]) -> None:
         """Applies the children unless they are up to date, and adopts their volumes.
 
-        Raises Refused if the API server refuses a child.
+        Raises Refused if the API server refuses a child, and Blocked if it would refuse their pods.
         """
         # A new pod needs its ConfigMap and its Service, whose deletion no watch reports.
         pods = list_own_pods(self._services.cache, key, uid)
         digest = compute_digest(uid, children, [pod["metadata"]["uid"] for pod in pods])
         if self._are_applied(key, digest):
             return
+        stateful_sets = [child for child in children if child["kind"] == "StatefulSet"]
+        checked_digest = compute_digest(stateful_sets)
+        if key not in self._applied or self._applied[key].checked_digest != checked_digest:
+            for child in stateful_sets:
+                await check_pod(self._services.kube, child)
         now = self._services.clock.monotonic()
         generations: dict[str, int | None] = {}
         for child in children:
-            applied = await self._services.kube.apply(self._add_image_id(child))
+            applied = await self._services.kube.apply(self._complete(child))
             if child["kind"] == "StatefulSet":
                 generations[child["metadata"]["name"]] = applied["metadata"].get("generation")
-        for child in children:
-            if pods and child["kind"] == "StatefulSet" and "volumeClaimTemplates" in child["spec"]:
+        for child in stateful_sets:
+            if pods and "volumeClaimTemplates" in child["spec"]:
                 await adopt_volumes(self._services.kube, child, pods)
-        self._applied[key] = _AppliedChildren(digest, generations, now)
+        self._applied[key] = _AppliedChildren(digest, checked_digest, generations, now)
 
-    def _add_image_id(self, child: dict[str, Any]) -> dict[str, Any]:
+    def _complete(self, child: dict[str, Any]) -> dict[str, Any]:
         """Returns the child, with the image's id in the template if it is a StatefulSet of the lab's image.
 
-        A rebuilt image under the same tag then starts a rollout.
+        A rebuilt image under the same tag then starts a rollout. The default spread alone starts none.
         """
         settings = self._services.settings
-        if child["kind"] != "StatefulSet" or not settings.image_id:
+        if child["kind"] != "StatefulSet":
             return child
         child = copy.deepcopy(child)
         template = child["spec"]["template"]
-        if any(container["image"] == settings.image for container in template["spec"]["containers"]):
+        images = [container["image"] for container in template["spec"]["containers"]]
+        if settings.image_id and settings.image in images:
             template["metadata"].setdefault("annotations", {})[IMAGE_ID] = settings.image_id
+        metadata = child["metadata"]
+        if live := self._services.cache.get("StatefulSet", metadata["namespace"], metadata["name"]):
+            postpone_spread(child, live)
         return child
 
 

@@ -9,7 +9,7 @@ import msgspec
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
 from faultlab_operator.core.images import PullPolicies
 from faultlab_operator.resources.base import API_VERSION, Metadata
-from faultlab_operator.resources.containers import Resources
+from faultlab_operator.resources.containers import ResourceOverrides
 
 CONFIG_HASH: Final = "faultlab.dev/config-hash"
 """The pod annotation that holds a hash of the configuration and template with which the pod was created."""
@@ -100,9 +100,13 @@ def build_http_probe(
     }
 
 
-def build_container_resources(spec: Resources) -> Object:
-    """Returns a container's `resources` field, leaving out empty requests or limits."""
-    return {kind: amounts for kind, amounts in spec.wire().items() if amounts}
+def build_container_resources(spec: ResourceOverrides | None, **defaults: Object) -> Object:
+    """Returns a container's `resources` field, leaving out empty requests or limits.
+
+    `defaults` has the `requests` and `limits` that apply if `spec` lacks them.
+    """
+    resources = defaults | (spec.wire() if spec else {})
+    return {kind: amounts for kind, amounts in resources.items() if amounts}
 
 
 POD_SECURITY: Final[Object] = {

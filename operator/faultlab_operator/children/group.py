@@ -187,7 +187,7 @@ def _build_role(
     pods = plan.role(role)
     program = pods.program or plan.program
     pod = build_member_pod(
-        program, image, pulls, list_member_mounts(name), selector, group.spec.resources, _GRACE_PERIOD_S
+        program, image, pulls, list_member_mounts(name), group.spec.resources, _GRACE_PERIOD_S
     )
     if pods.server is not None:
         pod = with_server(pod, pods.server, keep_member=pods.program is not None)
@@ -197,6 +197,7 @@ def _build_role(
         replicas=pods.count,
         selector=selector,
         pod=pod,
+        scheduling=group.spec,
         config_hash=config_hash,
         data_claim=build_data_claim(selector, pods.volume or plan.volume, None),
     )

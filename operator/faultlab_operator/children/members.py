@@ -15,11 +15,14 @@ from faultlab_operator.children.common import (
     build_lab_container,
     build_pod_spec,
     build_ports,
+    compute_digest,
     mount_config,
 )
+from faultlab_operator.children.scheduling import build_node_spread, schedule_pod, spread_members
 from faultlab_operator.core.images import PullPolicies
 from faultlab_operator.resources.base import Metadata
 from faultlab_operator.resources.containers import Resources
+from faultlab_operator.resources.scheduling import Scheduling
 
 _PEERS_FOLDER: Final = "/etc/faultlab/peers"
 PEER_KEY_FILE: Final = f"{_PEERS_FOLDER}/key"
@@ -47,14 +50,10 @@ def build_member_pod(
     image: str,
     pulls: PullPolicies,
     files: Sequence[Mount],
-    selector: dict[str, str],
     container_resources: Resources,
     grace_period_s: int,
 ) -> Object:
-    """Returns the spec of a pod that runs `faultlab-node PROGRAM`.
-
-    `selector` selects the pods that should not share a node.
-    """
+    """Returns the spec of a pod that runs `faultlab-node PROGRAM`."""
     container = {
         **build_lab_container("member", image, pulls, "faultlab-node", program),
         "env": [POD_NAME_VARIABLE],
@@ -65,8 +64,16 @@ def build_member_pod(
         ),
         "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
     }
-    pod = build_pod_spec(container, files, grace_period_s, {"data": None, "tmp": {}})
-    return pod | {"affinity": _build_anti_affinity(selector)}
+    return build_pod_spec(container, files, grace_period_s, {"data": None, "tmp": {}})
+
+
+def hash_member(config: object, pod: Object, selector: dict[str, str]) -> str:
+    """Returns the `config_hash` of members with this configuration and pod.
+
+    The affinity is part of the hashes in existing StatefulSets. Without it, an upgrade would restart members
+    whose image is pinned.
+    """
+    return compute_digest(config, pod | {"affinity": build_node_spread(selector)})
 
 
 def build_stateful_set(
@@ -76,10 +83,11 @@ def build_stateful_set(
     replicas: int,
     selector: dict[str, str],
     pod: Object,
+    scheduling: Scheduling,
     config_hash: str | None = None,
     data_claim: Object | None = None,
 ) -> Object:
-    """Returns a StatefulSet whose pods have the spec `pod`, and the labels in `metadata`.
+    """Returns a StatefulSet whose pods have the spec `pod` with `scheduling`, and the labels in `metadata`.
 
     A different `config_hash` changes the pod template, so that the pods are replaced. `data_claim` is the
     template of each pod's volume.
@@ -96,6 +104,7 @@ def build_stateful_set(
     pod_metadata = {"labels": metadata["labels"]}
     if config_hash is not None:
         pod_metadata["annotations"] = {CONFIG_HASH: config_hash}
+    pod = spread_members(schedule_pod(pod, scheduling, selector), selector)
     spec["template"] = {"metadata": pod_metadata, "spec": pod}
     if data_claim is not None:
         spec["volumeClaimTemplates"] = [data_claim]
@@ -160,20 +169,3 @@ def build_peer_secret_metadata(kind: str, owner: Metadata, labels: dict[str, str
 def _get_peer_secret_name(name: str) -> str:
     """Returns `NAME-peers`, the name of the Secret that the members of system `name` share."""
     return f"{name}-peers"
-
-
-def _build_anti_affinity(selector: dict[str, str]) -> Object:
-    """Returns an affinity that prefers to put the selected pods on different nodes."""
-    return {
-        "podAntiAffinity": {
-            "preferredDuringSchedulingIgnoredDuringExecution": [
-                {
-                    "weight": 100,
-                    "podAffinityTerm": {
-                        "topologyKey": "kubernetes.io/hostname",
-                        "labelSelector": {"matchLabels": selector},
-                    },
-                }
-            ]
-        }
-    }

@@ -23,12 +23,13 @@ from faultlab_operator.children.ownership import (
 )
 from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.pod_problems import find_first_problem
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Blocked, Refused, SecretUnusable
 from faultlab_operator.kube.conditions import has_condition, set_condition
-from faultlab_operator.resources.base import Resource
+from faultlab_operator.resources.base import Resource, find_condition
 from faultlab_operator.resources.system import AVAILABLE, SURVIVES_NODE_LOSS, SystemStatus
 from faultlab_operator.services import Services
 
@@ -141,6 +142,7 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         services = self._services
         before = resource.status
         assert isinstance(before, SystemStatus)
+        self._report_unschedulable(key, resource, status)
         locate_members(services.cache, key.namespace, status, before)
         for kind, assessment in (
             (AVAILABLE, assess_availability(needs)),
@@ -155,6 +157,16 @@ class BaseReconciler(ABC, Generic[ResourceT]):
             )
         status.has_been_ready = has_condition(status.conditions, "Ready") or before.has_been_ready
         return await services.kube.patch_status(*key, status.wire(), uid=resource.metadata.uid)
+
+    def _report_unschedulable(self, key: Key, resource: ResourceT, status: SystemStatus) -> None:
+        """Adds to a false Ready condition why the first pod without a node has none, unless it says so."""
+        ready = find_condition(status.conditions, "Ready")
+        if ready is None or ready.status == "True":
+            return
+        pods = list_own_pods(self._services.cache, key, resource.metadata.uid)
+        problem = find_first_problem([pod for pod in pods if not pod["spec"].get("nodeName")])
+        if problem is not None and problem.reason not in ready.message:
+            ready.message = f"{ready.message[:1024]}; {problem.message}"
 
     def _forget_predecessor(self, key: Key, obj: Object) -> None:
         """Forgets an earlier resource of this name, which may have been replaced between two passes."""

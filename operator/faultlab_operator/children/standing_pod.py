@@ -10,6 +10,7 @@ from faultlab_kube.objects import get_annotations, has_ended
 from faultlab_operator.children.common import CONFIG_HASH, IMAGE_ID, Object
 from faultlab_operator.children.load_token import build_token_variables, derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
+from faultlab_operator.children.scheduling import check_pod
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core import cache
 from faultlab_operator.core.nodes import is_not_ready
@@ -96,13 +97,15 @@ async def keep_pod(services: Services, manifest: Object, config_hash: str, *, is
 
     The deletion wakes the owner, whose next pass creates the successor. `config_hash` is a digest of all that
     needs a new pod when it changes. Another owner's pod of the same name is left alone. The load's token is
-    added to the manifest, and a standing pod is kept off the nodes that are not Ready.
+    added to the manifest, and a standing pod is kept off the nodes that are not Ready. Raises Blocked if the
+    manifest is invalid.
     """
     metadata = manifest["metadata"]
     pod = services.cache.get("Pod", metadata["namespace"], metadata["name"])
     if pod is None:
         container = manifest["spec"]["containers"][0]
         container["env"] = [*container.get("env", ()), *_build_token_variables(services, manifest)]
+        await check_pod(services.kube, manifest)
         if is_standing and (lost_nodes := _list_lost_nodes(services)):
             _avoid_nodes(manifest, lost_nodes)
         annotations = metadata.get("annotations", {}) | build_revision(services, config_hash)

@@ -1,5 +1,6 @@
 """The operator's settings. pydantic reads them from environment variables, and checks them."""
 
+import json
 import os
 import socket
 from collections.abc import Mapping
@@ -23,6 +24,7 @@ from pydantic import (
 from faultlab_kube.quantities import parse_quantity
 from faultlab_operator.core.images import DEFAULT_IMAGE, PullPolicies
 from faultlab_operator.errors import BadSetting
+from faultlab_operator.resources.scheduling import Scheduling
 
 _SERVICE_ACCOUNT_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
@@ -68,6 +70,12 @@ class Settings:
         Literal["", "IfNotPresent", "Always", "Never"], Field(description="IfNotPresent, Always or Never")
     ] = ""
     """When nodes pull `image`; empty leaves it to `PullPolicies`."""
+    load_scheduling: Annotated[
+        Scheduling,
+        Field(description="a LoadTest's nodeSelector, tolerations, affinity or resources, as a JSON object"),
+        BeforeValidator(json.loads),
+    ] = field(default_factory=Scheduling)
+    """The defaults for the pods of loads, and for a comparison's clients, guard and dashboard."""
     world: str = "kubernetes"
     """A label for verdicts, set at installation; it does not affect behaviour."""
     data_dir: Path = Path("/data")

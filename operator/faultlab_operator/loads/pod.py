@@ -43,17 +43,20 @@ from faultlab_operator.children.common import (
     build_child_labels,
     build_child_metadata,
     build_config_map,
+    build_container_resources,
     build_http_probe,
     build_lab_container,
     build_pod_spec,
     build_ports,
     mount_config,
 )
+from faultlab_operator.children.scheduling import schedule_pod
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.loads.client import resolve_weights
 from faultlab_operator.loads.locustfile import DEFAULT_KEY
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.duration import Duration
+from faultlab_operator.resources.scheduling import NO_SCHEDULING, Scheduling
 from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile, Tls
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
@@ -288,12 +291,13 @@ def build_load_children(
     secrets: SecretCopy | None = None,
     pulls: PullPolicies = DEFAULT_PULLS,
     progress: LoadProgress = _NO_PROGRESS,
+    defaults: Scheduling = NO_SCHEDULING,
 ) -> list[Object]:
     """Returns the load's ConfigMap and Pod.
 
     The pod refers to no Secret except `secrets`, and gets `certificates`, the CA of `tls`, through its
     ConfigMap.
-    `progress` is that of the load's earlier pods.
+    `progress` is that of the load's earlier pods. `defaults` are the installation's for loads.
     """
     name = load.metadata.name
     labels = build_child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)
@@ -327,7 +331,7 @@ def build_load_children(
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {**metadata, "annotations": mesh_annotations},
-        "spec": _build_pod_spec(load, tls, image, pulls, secrets),
+        "spec": _build_pod_spec(load, tls, image, pulls, secrets, load.spec.with_defaults(defaults)),
     }
     pod["spec"]["containers"][0]["env"].append(
         {"name": PROGRESS, "value": msgspec.json.encode(progress).decode()}
@@ -363,6 +367,7 @@ def _build_pod_spec(
     image: str,
     pulls: PullPolicies,
     secrets: SecretCopy | None,
+    scheduling: Scheduling,
 ) -> Object:
     """Returns the spec of the pod that runs `faultlab-load` once, with resources for its workers."""
     env: list[Object] = [POD_NAME_VARIABLE]
@@ -375,12 +380,14 @@ def _build_pod_spec(
         **build_lab_container("load", image, pulls, "faultlab-load"),
         "env": env,
         "ports": build_ports(web=LOCUST_PORT),
-        "resources": {
-            "requests": {"cpu": f"{100 * load.spec.workers}m", "memory": "128Mi"},
-            "limits": {"memory": f"{512 + 256 * load.spec.workers}Mi"},
-        },
+        "resources": build_container_resources(
+            scheduling.resources,
+            requests={"cpu": f"{100 * load.spec.workers}m", "memory": "128Mi"},
+            limits={"memory": f"{512 + 256 * load.spec.workers}Mi"},
+        ),
         "readinessProbe": build_http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
     }
     files = [mount_config(f"{load.metadata.name}-load-config"), *_iter_optional_volumes(load, secrets, tls)]
     scratch = {"data": {"sizeLimit": f"{HISTORY_VOLUME_GIB}Gi"}, "tmp": {"sizeLimit": "64Mi"}}
-    return build_pod_spec(container, files, TERMINATION_GRACE_S, scratch) | {"restartPolicy": "Never"}
+    pod = build_pod_spec(container, files, TERMINATION_GRACE_S, scratch) | {"restartPolicy": "Never"}
+    return schedule_pod(pod, scheduling, {"app.kubernetes.io/name": APP})

@@ -54,6 +54,7 @@ from faultlab_operator.loads.status import (
     has_exited_by_itself,
 )
 from faultlab_operator.resources.base import Condition, Resource, find_condition
+from faultlab_operator.resources.scheduling import Scheduling
 from faultlab_operator.resources.system import AVAILABLE
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -175,10 +176,10 @@ class LoadTestReconciler:
             except Blocked as error:
                 problem = reword_for_field(str(error), load.spec.own_field)
                 reason = error.reason
+        # Somebody may still create what is missing, but a Scenario's run must not wait for that.
+        blocked_phase = "Failed" if load.metadata.belongs_to_scenario else "Waiting"
         if problem:
-            # Somebody may still create what is missing, but a Scenario's run must not wait for that.
-            phase = "Failed" if load.metadata.belongs_to_scenario else "Waiting"
-            await self._write_status(load, phase, False, reason, problem)
+            await self._write_status(load, blocked_phase, False, reason, problem)
             return REQUEUE_S
         progress = build_progress(load)
         config, pod = self._build_children(load, system, progress, ca, secrets)
@@ -191,6 +192,9 @@ class LoadTestReconciler:
             await self._write_status(
                 load, "Waiting", False, "ChildRefused", f"the API server refused a child: {error}"
             )
+            return REQUEUE_AFTER_REFUSAL_S
+        except Blocked as error:
+            await self._write_status(load, blocked_phase, *error.condition)
             return REQUEUE_AFTER_REFUSAL_S
         if load.is_standing:
             load.status.restarts = progress.restarts
@@ -223,11 +227,13 @@ class LoadTestReconciler:
             options=clients.load_options(system),
             pulls=settings.pull_policies,
             progress=progress,
+            defaults=settings.load_scheduling,
         )
 
     def _hash_settings(self, load: LoadTest, system: Resource) -> str:
         """Returns a digest of the settings whose change needs a new pod. A pod follows users and rate."""
-        fixed = load.spec.model_dump(mode="json", exclude={"users", "arrival"})
+        fixed = load.spec.model_dump(mode="json", exclude={"users", "arrival", *Scheduling.model_fields})
+        fixed |= load.spec.with_defaults(self._services.settings.load_scheduling).dump_scheduling()
         login = SYSTEMS[system.kind_name].clients.login(system)
         return compute_digest(fixed, self._services.settings.image, login)
 

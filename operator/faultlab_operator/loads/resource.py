@@ -12,6 +12,7 @@ from faultlab_operator.loads.transactions import TRANSACTION_RULES, Transactions
 from faultlab_operator.resources.base import AGE, Column, Model, RecordingResource, Rule, Status, Text
 from faultlab_operator.resources.containers import SecretName
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
+from faultlab_operator.resources.scheduling import SCHEDULING_FIELDS, Scheduling
 from faultlab_operator.systems.reference import SystemReference, list_history_writing_kinds
 
 
@@ -314,7 +315,7 @@ _SHAPE_FITS: Final = (
 )
 
 
-class LoadTestSpec(Model):
+class LoadTestSpec(Scheduling):
     """What load is wanted. Users and arrival are followed while it runs. Other changes restart a standing
     load, and are refused for one that records a history."""
 
@@ -582,6 +583,7 @@ class LoadTest(RecordingResource):
         _freeze_after_start("seed", optional=True),
         _freeze_after_start("shape", optional=True),
         _freeze_after_start("stop", optional=True),
+        *(_freeze_after_start(field, optional=True) for field in SCHEDULING_FIELDS),
     )
 
     spec: LoadTestSpec

@@ -39,7 +39,17 @@ class ResourceList(Model):
     memory: Quantity | None = Field(default=None, description="Memory, such as 256Mi.")
 
 
-class Resources(Model):
+class ResourceOverrides(Model):
+    """Requests and limits of one container, as in a pod's spec. Either one that is left out keeps the lab's
+    own, which depends on the container."""
+
+    requests: ResourceList | None = Field(
+        default=None, description="The resources reserved for the container."
+    )
+    limits: ResourceList | None = Field(default=None, description="The container's limits.")
+
+
+class Resources(ResourceOverrides):
     """Requests and limits of one container, as in a pod's spec."""
 
     requests: ResourceList = Field(

@@ -8,7 +8,6 @@ from faultlab.text import join_names
 from faultlab_operator.resources.base import (
     NO_LOAD_SUFFIX_RULE,
     Column,
-    Model,
     Resource,
     Rule,
     Text,
@@ -17,6 +16,7 @@ from faultlab_operator.resources.base import (
 )
 from faultlab_operator.resources.containers import Image, Resources
 from faultlab_operator.resources.duration import get_cel_pattern
+from faultlab_operator.resources.scheduling import SCHEDULING_FIELDS, Scheduling
 from faultlab_operator.resources.system import SYSTEM_COLUMNS, LocatedMember, SystemStatus
 
 MAX_MEMBERS: Final = 32
@@ -43,8 +43,8 @@ def require_duration_between(field: str, minimum: str, maximum: str) -> Rule:
     )
 
 
-class GroupSpec(Model):
-    """Only a group's images and resources can be changed, so that pods that cannot start can be repaired."""
+class GroupSpec(Scheduling):
+    """Only a group's images and scheduling can be changed, so that pods that cannot start can be repaired."""
 
     image: Image | None = Field(
         default=None, description="The members' image; defaults to the operator's setting."
@@ -52,7 +52,7 @@ class GroupSpec(Model):
     resources: Resources = Field(default_factory=Resources)
     logical_clocks: LogicalClocks = None
 
-    editable: ClassVar[tuple[str, ...]] = ("image", "resources")
+    editable: ClassVar[tuple[str, ...]] = ("image", *SCHEDULING_FIELDS)
     """The fields that can be changed. If one is nested, the subclass needs a rule for its siblings."""
 
     @classmethod

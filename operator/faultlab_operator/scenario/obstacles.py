@@ -7,6 +7,7 @@ from itertools import chain
 from typing import Final
 
 from faultlab_kube.objects import get_status
+from faultlab_operator.children.scheduling import INVALID_POD
 from faultlab_operator.common.controllers import Pod
 from faultlab_operator.common.pod_problems import (
     find_awaited_images,
@@ -101,10 +102,10 @@ def _add_refusal(key: Key, state: ObservedSystem, cache: Cache, now: datetime) -
     The state is `hopeless` once the refusal has lasted longer than its reason allows.
     """
     conditions = get_status(cache.get(*key) or {}).get("conditions") or ()
-    patience_s = SYSTEMS[key.kind].topology.patience_s
+    patience_s = {**SYSTEMS[key.kind].topology.patience_s, INVALID_POD: 0}
     for condition in conditions:
         is_refused = (condition["type"], condition["status"]) == ("Accepted", "False")
-        if is_refused and condition["reason"] in patience_s:
+        if (is_refused and condition["reason"] in patience_s) or condition["reason"] == INVALID_POD:
             lasted_s = (now - parse_time(condition["lastTransitionTime"])).total_seconds()
             return replace(
                 state,

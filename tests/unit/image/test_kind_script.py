@@ -275,6 +275,22 @@ def test_up_on_a_cluster_that_is_there_upgrades_it(bench: Bench) -> None:
     assert len(bench.calls("helm upgrade")) == 1
 
 
+def test_workers_get_each_label_once_and_only_if_they_lack_it(bench: Bench) -> None:
+    bench.has_cluster()
+    assert bench.run("up")[0] == 0
+    labelled = [call.split()[-2:] for call in bench.calls("kubectl") if " label nodes " in call]
+    mark = "faultlab.dev/kind-labelled"
+    assert labelled == [
+        [f"kubernetes.io/hostname=faultlab-{node},!{mark},!{key}", f"{key}={value}"]
+        for node, zone in {"worker": "zone-a", "worker2": "zone-b"}.items()
+        for key, value in {
+            "topology.kubernetes.io/zone": zone,
+            "faultlab.dev/chaos": "enabled",
+            mark: "true",
+        }.items()
+    ]
+
+
 def test_pods_carry_the_images_id_and_the_ports_as_the_cluster_maps_them(bench: Bench) -> None:
     bench.has_cluster()
     assert bench.run("up", MAPPED="18080")[0] == 0

@@ -956,6 +956,76 @@ spec:
                 type: integer
                 description: Seeds keys, values and the order of operations.
                 format: int64
+              nodeSelector:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                maxProperties: 32
+                type: object
+                description: The labels that a pod's node must have, as in a pod's spec.
+              tolerations:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 32
+                type: array
+                description: The taints that the pods tolerate, as in a pod's spec.
+              affinity:
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                description: As in a pod's spec. A podAffinity or podAntiAffinity replaces the members'
+                  default spread over zones and nodes.
+              topologySpreadConstraints:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 8
+                type: array
+                description: As in a pod's spec; they replace the members' default spread. One without
+                  a labelSelector counts the pods of the same role.
+              resources:
+                description: 'Requests and limits of one container, as in a pod''s spec. Either one that
+                  is left out keeps the lab''s
+
+                  own, which depends on the container.'
+                properties:
+                  requests:
+                    description: The resources reserved for the container.
+                    properties:
+                      cpu:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: CPU, such as 500m for half a core.
+                      memory:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: Memory, such as 256Mi.
+                    type: object
+                  limits:
+                    description: The container's limits.
+                    properties:
+                      cpu:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: CPU, such as 500m for half a core.
+                      memory:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: Memory, such as 256Mi.
+                    type: object
+                type: object
             required:
             - system
             type: object
@@ -1286,6 +1356,31 @@ spec:
             == oldSelf.spec.stop))'
           message: 'spec.stop is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.nodeSelector) == has(oldSelf.spec.nodeSelector) && (!has(self.spec.nodeSelector)
+            || self.spec.nodeSelector == oldSelf.spec.nodeSelector))'
+          message: 'spec.nodeSelector is fixed once the load has begun: write it as it was, or delete
+            the LoadTest and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.tolerations) == has(oldSelf.spec.tolerations) && (!has(self.spec.tolerations)
+            || self.spec.tolerations == oldSelf.spec.tolerations))'
+          message: 'spec.tolerations is fixed once the load has begun: write it as it was, or delete the
+            LoadTest and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.affinity) == has(oldSelf.spec.affinity) && (!has(self.spec.affinity) || self.spec.affinity
+            == oldSelf.spec.affinity))'
+          message: 'spec.affinity is fixed once the load has begun: write it as it was, or delete the
+            LoadTest and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.topologySpreadConstraints) == has(oldSelf.spec.topologySpreadConstraints) &&
+            (!has(self.spec.topologySpreadConstraints) || self.spec.topologySpreadConstraints == oldSelf.spec.topologySpreadConstraints))'
+          message: 'spec.topologySpreadConstraints is fixed once the load has begun: write it as it was,
+            or delete the LoadTest and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.resources) == has(oldSelf.spec.resources) && (!has(self.spec.resources) ||
+            self.spec.resources == oldSelf.spec.resources))'
+          message: 'spec.resources is fixed once the load has begun: write it as it was, or delete the
+            LoadTest and apply it again; users and arrival can be changed while it runs'
     subresources:
       status: {}
     additionalPrinterColumns:

@@ -34,7 +34,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: The same clients on every backend.
+            description: The same clients on every backend. The scheduling fields are the servers'.
             properties:
               backends:
                 default:
@@ -231,6 +231,150 @@ spec:
                   is false. Turn it off for a comparison that runs for hours: the clients then keep only
                   their counts, come back after a restart and can be edited, and etcd compacts its old
                   revisions.'
+              load:
+                description: Where the clients, the guard and the dashboard run, and their resources.
+                properties:
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    maxProperties: 32
+                    type: object
+                    description: The labels that a pod's node must have, as in a pod's spec.
+                  tolerations:
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 32
+                    type: array
+                    description: The taints that the pods tolerate, as in a pod's spec.
+                  affinity:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    description: As in a pod's spec. A podAffinity or podAntiAffinity replaces the members'
+                      default spread over zones and nodes.
+                  topologySpreadConstraints:
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 8
+                    type: array
+                    description: As in a pod's spec; they replace the members' default spread. One without
+                      a labelSelector counts the pods of the same role.
+                  resources:
+                    description: 'Requests and limits of one container, as in a pod''s spec. Either one
+                      that is left out keeps the lab''s
+
+                      own, which depends on the container.'
+                    properties:
+                      requests:
+                        description: The resources reserved for the container.
+                        properties:
+                          cpu:
+                            maxLength: 20
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                              rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                            description: CPU, such as 500m for half a core.
+                          memory:
+                            maxLength: 20
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                              rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                            description: Memory, such as 256Mi.
+                        type: object
+                      limits:
+                        description: The container's limits.
+                        properties:
+                          cpu:
+                            maxLength: 20
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                              rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                            description: CPU, such as 500m for half a core.
+                          memory:
+                            maxLength: 20
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                              rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                            description: Memory, such as 256Mi.
+                        type: object
+                    type: object
+                type: object
+              nodeSelector:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                maxProperties: 32
+                type: object
+                description: The labels that a pod's node must have, as in a pod's spec.
+              tolerations:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 32
+                type: array
+                description: The taints that the pods tolerate, as in a pod's spec.
+              affinity:
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                description: As in a pod's spec. A podAffinity or podAntiAffinity replaces the members'
+                  default spread over zones and nodes.
+              topologySpreadConstraints:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 8
+                type: array
+                description: As in a pod's spec; they replace the members' default spread. One without
+                  a labelSelector counts the pods of the same role.
+              resources:
+                description: 'Requests and limits of one container, as in a pod''s spec. Either one that
+                  is left out keeps the lab''s
+
+                  own, which depends on the container.'
+                properties:
+                  requests:
+                    description: The resources reserved for the container.
+                    properties:
+                      cpu:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: CPU, such as 500m for half a core.
+                      memory:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: Memory, such as 256Mi.
+                    type: object
+                  limits:
+                    description: The container's limits.
+                    properties:
+                      cpu:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: CPU, such as 500m for half a core.
+                      memory:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: Memory, such as 256Mi.
+                    type: object
+                type: object
             type: object
             x-kubernetes-validations:
             - message: 'backends and record cannot be changed: delete this resource and apply it again'
@@ -243,10 +387,18 @@ spec:
                 == (has(oldSelf.record) && !oldSelf.record)'
             - message: 'a comparison that records a history is made once: delete this resource and apply
                 it again, with record: false if you want to edit it later'
-              rule: (has(self.record) && !self.record) || (self.lease == oldSelf.lease && self.clients
+              rule: '(has(self.record) && !self.record) || (self.lease == oldSelf.lease && self.clients
                 == oldSelf.clients && self.workPerHold == oldSelf.workPerHold && self.rest == oldSelf.rest
-                && self.holder == oldSelf.holder && has(self.steps) == has(oldSelf.steps) && (!has(self.steps)
-                || self.steps == oldSelf.steps))
+                && self.holder == oldSelf.holder && (has(self.steps) ? has(oldSelf.steps) && self.steps
+                == oldSelf.steps : !has(oldSelf.steps)) && (has(self.load) ? has(oldSelf.load) && self.load
+                == oldSelf.load : !has(oldSelf.load)) && (has(self.nodeSelector) ? has(oldSelf.nodeSelector)
+                && self.nodeSelector == oldSelf.nodeSelector : !has(oldSelf.nodeSelector)) && (has(self.tolerations)
+                ? has(oldSelf.tolerations) && self.tolerations == oldSelf.tolerations : !has(oldSelf.tolerations))
+                && (has(self.affinity) ? has(oldSelf.affinity) && self.affinity == oldSelf.affinity :
+                !has(oldSelf.affinity)) && (has(self.topologySpreadConstraints) ? has(oldSelf.topologySpreadConstraints)
+                && self.topologySpreadConstraints == oldSelf.topologySpreadConstraints : !has(oldSelf.topologySpreadConstraints))
+                && (has(self.resources) ? has(oldSelf.resources) && self.resources == oldSelf.resources
+                : !has(oldSelf.resources)))'
             - message: 'a backend is there twice: write each type once for each client'
               rule: self.backends.all(b, self.backends.filter(o, o.type == b.type && has(o.client) ==
                 has(b.client)).size() == 1)

@@ -44,57 +44,6 @@ spec:
                 - message: 'write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0'
                   rule: self.matches('^([a-zA-Z0-9.-]+(:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$')
                 description: The members' image; defaults to the operator's setting.
-              resources:
-                description: Requests and limits of one container, as in a pod's spec.
-                properties:
-                  requests:
-                    description: The resources reserved for the container.
-                    properties:
-                      cpu:
-                        maxLength: 20
-                        x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
-                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
-                        description: CPU, such as 500m for half a core.
-                      memory:
-                        maxLength: 20
-                        x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
-                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
-                        description: Memory, such as 256Mi.
-                    type: object
-                    default:
-                      cpu: 50m
-                      memory: 64Mi
-                  limits:
-                    description: The container's limits.
-                    properties:
-                      cpu:
-                        maxLength: 20
-                        x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
-                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
-                        description: CPU, such as 500m for half a core.
-                      memory:
-                        maxLength: 20
-                        x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
-                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
-                        description: Memory, such as 256Mi.
-                    type: object
-                    default:
-                      memory: 256Mi
-                type: object
-                default:
-                  requests:
-                    cpu: 50m
-                    memory: 64Mi
-                  limits:
-                    memory: 256Mi
               logicalClocks:
                 type: boolean
                 description: Messages between members carry a Lamport time and a vector clock, and so
@@ -318,11 +267,89 @@ spec:
                     memory: 64Mi
                   limits:
                     memory: 1Gi
+              nodeSelector:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                maxProperties: 32
+                type: object
+                description: The labels that a pod's node must have, as in a pod's spec.
+              tolerations:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 32
+                type: array
+                description: The taints that the pods tolerate, as in a pod's spec.
+              affinity:
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                description: As in a pod's spec. A podAffinity or podAntiAffinity replaces the members'
+                  default spread over zones and nodes.
+              topologySpreadConstraints:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 8
+                type: array
+                description: As in a pod's spec; they replace the members' default spread. One without
+                  a labelSelector counts the pods of the same role.
+              resources:
+                description: Requests and limits of one container, as in a pod's spec.
+                properties:
+                  requests:
+                    description: The resources reserved for the container.
+                    properties:
+                      cpu:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: CPU, such as 500m for half a core.
+                      memory:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: Memory, such as 256Mi.
+                    type: object
+                    default:
+                      cpu: 50m
+                      memory: 64Mi
+                  limits:
+                    description: The container's limits.
+                    properties:
+                      cpu:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: CPU, such as 500m for half a core.
+                      memory:
+                        maxLength: 20
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                          rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                        description: Memory, such as 256Mi.
+                    type: object
+                    default:
+                      memory: 256Mi
+                type: object
+                default:
+                  requests:
+                    cpu: 50m
+                    memory: 64Mi
+                  limits:
+                    memory: 256Mi
             type: object
             x-kubernetes-validations:
-            - message: 'only image, resources, databaseImage, brokerImage, serverResources and readModel.projection
-                can be changed, because stored data depends on the rest: delete this resource and apply
-                it again'
+            - message: 'only image, nodeSelector, tolerations, affinity, topologySpreadConstraints, resources,
+                databaseImage, brokerImage, serverResources and readModel.projection can be changed, because
+                stored data depends on the rest: delete this resource and apply it again'
               rule: '(has(self.logicalClocks) ? has(oldSelf.logicalClocks) && self.logicalClocks == oldSelf.logicalClocks
                 : !has(oldSelf.logicalClocks)) && (has(self.transactions) ? has(oldSelf.transactions)
                 && self.transactions == oldSelf.transactions : !has(oldSelf.transactions)) && (has(self.coordination)

@@ -43,6 +43,70 @@ spec:
                 - message: 'write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0'
                   rule: self.matches('^([a-zA-Z0-9.-]+(:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$')
                 description: The members' image; defaults to the operator's setting.
+              logicalClocks:
+                type: boolean
+                description: Messages between members carry a Lamport time and a vector clock, and so
+                  do their events. Off by default.
+              proposers:
+                default: 2
+                description: The number of proposers, which take values from clients and compete.
+                maximum: 5
+                minimum: 1
+                type: integer
+                format: int64
+              acceptors:
+                default: 5
+                description: 'The number of acceptors: odd. A majority of them must be up.'
+                maximum: 9
+                minimum: 1
+                type: integer
+                format: int64
+              learners:
+                default: 1
+                description: The number of learners, which only learn the chosen value.
+                maximum: 5
+                minimum: 1
+                type: integer
+                format: int64
+              testing:
+                description: For testing the lab only; makes the system unsafe.
+                properties:
+                  breakRule:
+                    enum:
+                    - forgetPromise
+                    - ignoreAccepted
+                    type: string
+                    description: 'Disables one safety rule. forgetPromise: an acceptor takes part in any
+                      ballot, whatever it has promised. ignoreAccepted: a proposer proposes its own value,
+                      whatever was accepted before.'
+                type: object
+              nodeSelector:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                maxProperties: 32
+                type: object
+                description: The labels that a pod's node must have, as in a pod's spec.
+              tolerations:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 32
+                type: array
+                description: The taints that the pods tolerate, as in a pod's spec.
+              affinity:
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                description: As in a pod's spec. A podAffinity or podAntiAffinity replaces the members'
+                  default spread over zones and nodes.
+              topologySpreadConstraints:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 8
+                type: array
+                description: As in a pod's spec; they replace the members' default spread. One without
+                  a labelSelector counts the pods of the same role.
               resources:
                 description: Requests and limits of one container, as in a pod's spec.
                 properties:
@@ -94,47 +158,11 @@ spec:
                     memory: 64Mi
                   limits:
                     memory: 256Mi
-              logicalClocks:
-                type: boolean
-                description: Messages between members carry a Lamport time and a vector clock, and so
-                  do their events. Off by default.
-              proposers:
-                default: 2
-                description: The number of proposers, which take values from clients and compete.
-                maximum: 5
-                minimum: 1
-                type: integer
-                format: int64
-              acceptors:
-                default: 5
-                description: 'The number of acceptors: odd. A majority of them must be up.'
-                maximum: 9
-                minimum: 1
-                type: integer
-                format: int64
-              learners:
-                default: 1
-                description: The number of learners, which only learn the chosen value.
-                maximum: 5
-                minimum: 1
-                type: integer
-                format: int64
-              testing:
-                description: For testing the lab only; makes the system unsafe.
-                properties:
-                  breakRule:
-                    enum:
-                    - forgetPromise
-                    - ignoreAccepted
-                    type: string
-                    description: 'Disables one safety rule. forgetPromise: an acceptor takes part in any
-                      ballot, whatever it has promised. ignoreAccepted: a proposer proposes its own value,
-                      whatever was accepted before.'
-                type: object
             type: object
             x-kubernetes-validations:
-            - message: 'only image and resources can be changed, because stored data depends on the rest:
-                delete this resource and apply it again'
+            - message: 'only image, nodeSelector, tolerations, affinity, topologySpreadConstraints and
+                resources can be changed, because stored data depends on the rest: delete this resource
+                and apply it again'
               rule: '(has(self.logicalClocks) ? has(oldSelf.logicalClocks) && self.logicalClocks == oldSelf.logicalClocks
                 : !has(oldSelf.logicalClocks)) && (has(self.proposers) ? has(oldSelf.proposers) && self.proposers
                 == oldSelf.proposers : !has(oldSelf.proposers)) && (has(self.acceptors) ? has(oldSelf.acceptors)

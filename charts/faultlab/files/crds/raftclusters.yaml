@@ -182,6 +182,47 @@ spec:
                 type: object
                 default:
                   size: 256Mi
+              testing:
+                description: For testing the lab only; makes the system unsafe.
+                properties:
+                  breakRule:
+                    enum:
+                    - staleReads
+                    - commitWithoutMajority
+                    - forgetVote
+                    type: string
+                    description: 'Disables one safety rule of the protocol. staleReads: a leader answers
+                      reads without asking a majority (no ReadIndex). commitWithoutMajority: an entry
+                      counts as committed once the leader has it. forgetVote: a member grants any vote
+                      in its current term.'
+                type: object
+              nodeSelector:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                maxProperties: 32
+                type: object
+                description: The labels that a pod's node must have, as in a pod's spec.
+              tolerations:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 32
+                type: array
+                description: The taints that the pods tolerate, as in a pod's spec.
+              affinity:
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                description: As in a pod's spec. A podAffinity or podAntiAffinity replaces the members'
+                  default spread over zones and nodes.
+              topologySpreadConstraints:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 8
+                type: array
+                description: As in a pod's spec; they replace the members' default spread. One without
+                  a labelSelector counts the pods of the same role.
               resources:
                 description: Requests and limits of one container, as in a pod's spec.
                 properties:
@@ -233,20 +274,6 @@ spec:
                     memory: 64Mi
                   limits:
                     memory: 256Mi
-              testing:
-                description: For testing the lab only; makes the system unsafe.
-                properties:
-                  breakRule:
-                    enum:
-                    - staleReads
-                    - commitWithoutMajority
-                    - forgetVote
-                    type: string
-                    description: 'Disables one safety rule of the protocol. staleReads: a leader answers
-                      reads without asking a majority (no ReadIndex). commitWithoutMajority: an entry
-                      counts as committed once the leader has it. forgetVote: a member grants any vote
-                      in its current term.'
-                type: object
             type: object
             x-kubernetes-validations:
             - message: 'replicas must be odd: write 1, 3, 5, 7 or 9 (an even number adds a member but
@@ -273,6 +300,12 @@ spec:
                 a number from 0 to 8: write for example leaderPriority: {demo-0: 10}'
               rule: self.leaderPriority.all(member, member.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?-[0-8]$'))
             default:
+              resources:
+                requests:
+                  cpu: 50m
+                  memory: 64Mi
+                limits:
+                  memory: 256Mi
               replicas: 3
               electionTimeout: 500ms
               heartbeatInterval: 50ms
@@ -286,12 +319,6 @@ spec:
               snapshot: {}
               storage:
                 size: 256Mi
-              resources:
-                requests:
-                  cpu: 50m
-                  memory: 64Mi
-                limits:
-                  memory: 256Mi
           status:
             description: The observed state of a Raft cluster.
             properties:

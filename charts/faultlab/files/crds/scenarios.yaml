@@ -1089,6 +1089,76 @@ spec:
                     type: integer
                     description: Seeds keys, values and the order of operations.
                     format: int64
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    maxProperties: 32
+                    type: object
+                    description: The labels that a pod's node must have, as in a pod's spec.
+                  tolerations:
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 32
+                    type: array
+                    description: The taints that the pods tolerate, as in a pod's spec.
+                  affinity:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    description: As in a pod's spec. A podAffinity or podAntiAffinity replaces the members'
+                      default spread over zones and nodes.
+                  topologySpreadConstraints:
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 8
+                    type: array
+                    description: As in a pod's spec; they replace the members' default spread. One without
+                      a labelSelector counts the pods of the same role.
+                  resources:
+                    description: 'Requests and limits of one container, as in a pod''s spec. Either one
+                      that is left out keeps the lab''s
+
+                      own, which depends on the container.'
+                    properties:
+                      requests:
+                        description: The resources reserved for the container.
+                        properties:
+                          cpu:
+                            maxLength: 20
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                              rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                            description: CPU, such as 500m for half a core.
+                          memory:
+                            maxLength: 20
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                              rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                            description: Memory, such as 256Mi.
+                        type: object
+                      limits:
+                        description: The container's limits.
+                        properties:
+                          cpu:
+                            maxLength: 20
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                              rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                            description: CPU, such as 500m for half a core.
+                          memory:
+                            maxLength: 20
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: write an amount that is not negative, such as 256Mi, 50m or 2
+                              rule: 'type(self) == int ? self >= 0 : self.matches(''^\\d+(\\.\\d+)?(m|k|Ki|[MGT]i?)?$'')'
+                            description: Memory, such as 256Mi.
+                        type: object
+                    type: object
                 required:
                 - system
                 type: object

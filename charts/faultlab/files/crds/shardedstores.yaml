@@ -332,6 +332,50 @@ spec:
                 - message: 'logSize must be a whole number of Mi from 1Mi to 64Mi: write for example logSize:
                     8Mi'
                   rule: self.logSize.matches('^([1-9]|[1-5][0-9]|6[0-4])Mi$')
+              testing:
+                description: For testing the lab only; makes the system unsafe.
+                properties:
+                  breakRule:
+                    enum:
+                    - finishBeforeClose
+                    - serveAnything
+                    - reopenUnasked
+                    - partsWithoutNumbers
+                    - ignoreRecall
+                    type: string
+                    description: 'Disables one safety rule of moves or leases. finishBeforeClose: the
+                      new nodes take keys over while the old ones still serve them. serveAnything: nodes
+                      do not check key ownership. reopenUnasked: a source that gets no answer serves the
+                      keys again. partsWithoutNumbers: copied keys are accepted out of order. ignoreRecall:
+                      a node confirms that it has given up a lease, and keeps its cached copy.'
+                type: object
+              nodeSelector:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                maxProperties: 32
+                type: object
+                description: The labels that a pod's node must have, as in a pod's spec.
+              tolerations:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 32
+                type: array
+                description: The taints that the pods tolerate, as in a pod's spec.
+              affinity:
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                description: As in a pod's spec. A podAffinity or podAntiAffinity replaces the members'
+                  default spread over zones and nodes.
+              topologySpreadConstraints:
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 8
+                type: array
+                description: As in a pod's spec; they replace the members' default spread. One without
+                  a labelSelector counts the pods of the same role.
               resources:
                 description: Requests and limits of one container, as in a pod's spec.
                 properties:
@@ -383,23 +427,6 @@ spec:
                     memory: 64Mi
                   limits:
                     memory: 256Mi
-              testing:
-                description: For testing the lab only; makes the system unsafe.
-                properties:
-                  breakRule:
-                    enum:
-                    - finishBeforeClose
-                    - serveAnything
-                    - reopenUnasked
-                    - partsWithoutNumbers
-                    - ignoreRecall
-                    type: string
-                    description: 'Disables one safety rule of moves or leases. finishBeforeClose: the
-                      new nodes take keys over while the old ones still serve them. serveAnything: nodes
-                      do not check key ownership. reopenUnasked: a source that gets no answer serves the
-                      keys again. partsWithoutNumbers: copied keys are accepted out of order. ignoreRecall:
-                      a node confirms that it has given up a lease, and keeps its cached copy.'
-                type: object
             type: object
             x-kubernetes-validations:
             - message: 'replicas must be odd: write 1, 3, 5 or 7 (an even number adds a copy but tolerates
@@ -421,6 +448,12 @@ spec:
                 new storage'
               rule: self.storage == oldSelf.storage
             default:
+              resources:
+                requests:
+                  cpu: 50m
+                  memory: 64Mi
+                limits:
+                  memory: 256Mi
               nodes: 4
               shards: 16
               replicas: 3
@@ -446,12 +479,6 @@ spec:
               readReplicas: 0
               storage:
                 size: 256Mi
-              resources:
-                requests:
-                  cpu: 50m
-                  memory: 64Mi
-                limits:
-                  memory: 256Mi
           status:
             description: The observed state of the store. Most of it is reported by the directory's leader.
             properties:

@@ -15,6 +15,7 @@ from faultlab_operator.children.common import (
     build_child_labels,
     build_child_metadata,
     build_config_map,
+    build_container_resources,
     build_http_probe,
     build_lab_container,
     build_pod_spec,
@@ -29,9 +30,11 @@ from faultlab_operator.children.members import (
     build_member_pod,
     build_stateful_set,
 )
+from faultlab_operator.children.scheduling import schedule_pod
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.resources.base import API_VERSION
-from faultlab_operator.resources.containers import Resources
+from faultlab_operator.resources.containers import ResourceOverrides, Resources
+from faultlab_operator.resources.scheduling import NO_SCHEDULING, Scheduling
 from faultlab_operator.systems.locks.members import (
     CLIENTS,
     DASHBOARD,
@@ -64,9 +67,17 @@ def build_labels(comparison: LockComparison, component: str) -> dict[str, str]:
 
 
 def build_server_children(
-    comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS, token: str = ""
+    comparison: LockComparison,
+    image: str,
+    pulls: PullPolicies = DEFAULT_PULLS,
+    token: str = "",
+    defaults: Scheduling = NO_SCHEDULING,
 ) -> list[Object]:
-    """Returns the objects of a comparison's Service, guard, servers and dashboard, but not of its clients."""
+    """Returns the objects of a comparison's Service, guard, servers and dashboard, but not of its clients.
+
+    `defaults` are the installation's for loads.
+    """
+    load = (comparison.spec.load or NO_SCHEDULING).with_defaults(defaults)
     metadata = comparison.metadata
     kind = comparison.kind_name
     selector = build_selector_labels(APP, "", metadata.name)
@@ -76,19 +87,23 @@ def build_server_children(
     )
     return [
         service,
-        *_build_guard(comparison, image, pulls),
+        *_build_guard(comparison, image, pulls, load),
         *(_build_servers(comparison, backend) for backend in comparison.spec.backends),
-        *_build_dashboard(comparison, image, pulls, token),
+        *_build_dashboard(comparison, image, pulls, token, load),
     ]
 
 
 def build_client_children(
-    comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
+    comparison: LockComparison,
+    image: str,
+    pulls: PullPolicies = DEFAULT_PULLS,
+    defaults: Scheduling = NO_SCHEDULING,
 ) -> list[tuple[Object, Object]]:
     """Returns a ConfigMap and its Pod for each backend's clients, and for its holder.
 
     Only a standing comparison's containers restart, because the others would come back without their history.
     """
+    load = (comparison.spec.load or NO_SCHEDULING).with_defaults(defaults)
     children: list[tuple[Object, Object]] = []
     dashboard = f"{get_host(comparison, get_dashboard_pod_name(comparison.metadata.name))}:{PEER_PORT}"
     for backend in comparison.spec.backends:
@@ -97,7 +112,8 @@ def build_client_children(
             kind = comparison.kind_name
             metadata = comparison.metadata
             config = _build_lockers_config(comparison, backend, role, pod)
-            spec = _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard)
+            spec = _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard, load.resources)
+            spec = schedule_pod(spec, load, build_selector_labels(APP, role, metadata.name))
             spec["restartPolicy"] = "Always" if comparison.is_standing else "Never"
             config_map = build_config_map(f"{pod}-config", kind, metadata, labels, config)
             pod_metadata = build_child_metadata(pod, kind, metadata, labels)
@@ -137,7 +153,9 @@ def _build_lockers_config(comparison: LockComparison, backend: Backend, role: st
     )
 
 
-def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
+def _build_guard(
+    comparison: LockComparison, image: str, pulls: PullPolicies, load: Scheduling
+) -> list[Object]:
     """Builds the guard's ConfigMap and StatefulSet, as a group with a single member."""
     metadata = comparison.metadata
     kind = comparison.kind_name
@@ -145,18 +163,20 @@ def _build_guard(comparison: LockComparison, image: str, pulls: PullPolicies) ->
     name = f"{metadata.name}-{GUARD}"
     pod = get_guard_name(metadata.name)
     member = GroupMember(pod, get_host(comparison, pod), role=GUARD)
-    selector = build_selector_labels(APP, GUARD, metadata.name)
     files = [mount_config(f"{name}-config")]
-    spec = build_member_pod(GUARD, image, pulls, files, selector, Resources(), 2)
+    resources = Resources.model_validate(load.dump_scheduling().get("resources", {}))
+    spec = build_member_pod(GUARD, image, pulls, files, resources, 2)
     spec["volumes"].append({"name": "data", "emptyDir": {}})
     config = GroupConfig(metadata.name, (member,))
     return [
         build_config_map(f"{name}-config", kind, metadata, labels, config),
-        _build_component(comparison, GUARD, 1, spec),
+        _build_component(comparison, GUARD, 1, spec, load),
     ]
 
 
-def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies, token: str) -> list[Object]:
+def _build_dashboard(
+    comparison: LockComparison, image: str, pulls: PullPolicies, token: str, load: Scheduling
+) -> list[Object]:
     """Builds the ConfigMap and StatefulSet of Locust's dashboard. It writes no history, so it may restart."""
     metadata = comparison.metadata
     labels = build_labels(comparison, DASHBOARD)
@@ -170,14 +190,16 @@ def _build_dashboard(comparison: LockComparison, image: str, pulls: PullPolicies
         "env": build_token_variables(token),
         # The pod gets its DNS name only if it has one of the Service's named ports.
         "ports": build_ports(web=LOCUST_PORT, peer=PEER_PORT),
-        "resources": {"requests": {"cpu": "50m", "memory": "96Mi"}, "limits": {"memory": "512Mi"}},
+        "resources": build_container_resources(
+            load.resources, requests={"cpu": "50m", "memory": "96Mi"}, limits={"memory": "512Mi"}
+        ),
         "readinessProbe": build_http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
     }
     pod = build_pod_spec(container, [mount_config(config_name)], 2, {"tmp": {}})
     config = DashboardConfig(metadata.name, metadata.namespace, backends)
     return [
         build_config_map(config_name, comparison.kind_name, metadata, labels, config),
-        _build_component(comparison, DASHBOARD, 1, pod),
+        _build_component(comparison, DASHBOARD, 1, pod, load),
     ]
 
 
@@ -191,7 +213,7 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
             "metadata": build_child_metadata(
                 f"{metadata.name}-raft", comparison.kind_name, metadata, build_labels(comparison, "raft")
             ),
-            "spec": {"replicas": backend.count},
+            "spec": {"replicas": backend.count, **comparison.spec.dump_scheduling()},
         }
     command = (
         _build_etcd_command(comparison, backend) if backend.type == "etcd" else _build_redis_command(backend)
@@ -207,7 +229,9 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
         "command": command,
         "env": [POD_NAME_VARIABLE],
         "ports": build_ports(client=port),
-        "resources": {"requests": {"cpu": "50m", "memory": "32Mi"}, "limits": {"memory": "512Mi"}},
+        "resources": build_container_resources(
+            comparison.spec.resources, requests={"cpu": "50m", "memory": "32Mi"}, limits={"memory": "512Mi"}
+        ),
         "securityContext": {**CONTAINER_SECURITY, "runAsUser": SERVER_USER},
         "readinessProbe": probe,
     }
@@ -219,7 +243,7 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
     spec["securityContext"] = POD_SECURITY | dict.fromkeys(
         ("runAsUser", "runAsGroup", "fsGroup"), SERVER_USER
     )
-    servers = _build_component(comparison, backend.name, backend.count, spec, claim)
+    servers = _build_component(comparison, backend.name, backend.count, spec, comparison.spec, claim)
     # Not on the pods, whose template must not change: that would restart the servers.
     tag = IMAGES[backend.type].rpartition(":")[2]
     servers["metadata"]["labels"] = {**servers["metadata"]["labels"], REPLACEABLE_TAG: tag}
@@ -253,7 +277,12 @@ def _build_etcd_command(comparison: LockComparison, backend: Backend) -> list[st
 
 
 def _build_component(
-    comparison: LockComparison, component: str, replicas: int, pod: Object, data_claim: Object | None = None
+    comparison: LockComparison,
+    component: str,
+    replicas: int,
+    pod: Object,
+    scheduling: Scheduling,
+    data_claim: Object | None = None,
 ) -> Object:
     """Returns the StatefulSet of the guard, the dashboard or a backend's servers."""
     metadata = comparison.metadata
@@ -264,20 +293,27 @@ def _build_component(
         replicas=replicas,
         selector=build_selector_labels(APP, component, metadata.name),
         pod=pod,
+        scheduling=scheduling,
         data_claim=data_claim,
     )
 
 
-def _build_locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:
+def _build_locker_pod(
+    image: str,
+    pulls: PullPolicies,
+    config: str,
+    clients: int,
+    dashboard: str,
+    resources: ResourceOverrides | None,
+) -> Object:
     """Returns the spec of a pod that runs lock clients, from the ConfigMap named `config`."""
     container = {
         **build_lab_container(CLIENTS, image, pulls, "faultlab-node", "lock-clients"),
         "args": ["--dashboard", dashboard],
         "ports": build_ports(admin=ADMIN_PORT, web=LOCUST_PORT),
-        "resources": {
-            "requests": {"cpu": "50m", "memory": "64Mi"},
-            "limits": {"memory": f"{256 + 2 * clients}Mi"},
-        },
+        "resources": build_container_resources(
+            resources, requests={"cpu": "50m", "memory": "64Mi"}, limits={"memory": f"{256 + 2 * clients}Mi"}
+        ),
         "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
     }
     return build_pod_spec(container, [mount_config(config)], 5, {"tmp": {}})

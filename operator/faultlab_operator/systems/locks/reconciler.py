@@ -73,7 +73,9 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         self._follow(key, comparison, pods)
         self._follow_dashboard(key, comparison)
         settings = self._services.settings
-        clients = build_client_children(comparison, settings.image, settings.pull_policies)
+        clients = build_client_children(
+            comparison, settings.image, settings.pull_policies, settings.load_scheduling
+        )
         with block_on_refusal():
             children = await self._prepare_servers(key, comparison)
             children += [config_map for config_map, _ in clients]
@@ -106,7 +108,9 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         backends = {f"{key.name}-{backend.name}": backend for backend in comparison.spec.backends}
         children: list[Object] = []
         token = self._derive_token(comparison)
-        for child in build_server_children(comparison, settings.image, settings.pull_policies, token):
+        for child in build_server_children(
+            comparison, settings.image, settings.pull_policies, token, settings.load_scheduling
+        ):
             name = child["metadata"]["name"]
             if child["kind"] == "RaftCluster":
                 cluster = self._services.cache.get("RaftCluster", key.namespace, name)

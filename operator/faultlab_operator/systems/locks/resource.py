@@ -12,8 +12,10 @@ from faultlab_operator.resources.base import (
     StatusName,
     Time,
     build_system_name_rules,
+    build_unchanged_expression,
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
+from faultlab_operator.resources.scheduling import SCHEDULING_FIELDS, Scheduling
 from faultlab_operator.resources.system import SYSTEM_COLUMNS, SystemStatus
 
 BackendType = Literal["redis", "redlock", "etcd", "raft"]
@@ -142,8 +144,8 @@ class Steps(Model):
     )
 
 
-class LockComparisonSpec(Model):
-    """The same clients on every backend."""
+class LockComparisonSpec(Scheduling):
+    """The same clients on every backend. The scheduling fields are the servers'."""
 
     backends: Annotated[list[Backend], Field(min_length=1, max_length=6)] = Field(
         default_factory=lambda: [
@@ -181,6 +183,9 @@ class LockComparisonSpec(Model):
         "Turn it off for a comparison that runs for hours: the clients then keep only their counts, come "
         "back after a restart and can be edited, and etcd compacts its old revisions.",
     )
+    load: Scheduling | None = Field(
+        default=None, description="Where the clients, the guard and the dashboard run, and their resources."
+    )
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
@@ -190,7 +195,7 @@ class LockComparisonSpec(Model):
         ),
         Rule(
             f"(has(self.record) && !self.record) || ({_require_unchanged(*_CLIENT_SETTINGS)} && "
-            "has(self.steps) == has(oldSelf.steps) && (!has(self.steps) || self.steps == oldSelf.steps))",
+            f"{build_unchanged_expression(('steps', 'load', *SCHEDULING_FIELDS))})",
             "a comparison that records a history is made once: delete this resource and apply it again, "
             "with record: false if you want to edit it later",
         ),

@@ -11,7 +11,6 @@ from faultlab_operator.children.common import (
     build_child_metadata,
     build_config_map,
     build_selector_labels,
-    compute_digest,
 )
 from faultlab_operator.children.members import (
     PEER_KEY_FILE,
@@ -20,6 +19,7 @@ from faultlab_operator.children.members import (
     build_headless_service,
     build_member_pod,
     build_stateful_set,
+    hash_member,
     list_member_mounts,
 )
 from faultlab_operator.children.memory_limit import add_memory_limit
@@ -132,6 +132,7 @@ def build_raft_children(
             replicas=membership.pods,
             selector=selector,
             pod=pod,
+            scheduling=cluster.spec,
             config_hash=compute_template_hash(cluster, pod),
             data_claim=build_data_claim(selector, storage.size, storage.storage_class_name),
         ),
@@ -140,8 +141,9 @@ def build_raft_children(
 
 
 def compute_template_hash(cluster: RaftCluster, pod_spec: Object) -> str:
-    """Hashes everything whose change restarts a member, which excludes the membership."""
-    return compute_digest(build_raft_config(cluster, Membership((), "new", 0, 0)), pod_spec)
+    """Hashes the pod and the configuration without the membership, whose change restarts no member."""
+    config = build_raft_config(cluster, Membership((), "new", 0, 0))
+    return hash_member(config, pod_spec, build_raft_selector(cluster))
 
 
 def _build_pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Object:
@@ -151,7 +153,6 @@ def _build_pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Ob
         image,
         pulls,
         _list_mounts(cluster),
-        build_raft_selector(cluster),
         cluster.spec.resources,
         math.ceil(cluster.spec.election_timeout.ms / 1000) + EXIT_TIME_S,
     )

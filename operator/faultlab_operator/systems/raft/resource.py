@@ -19,6 +19,7 @@ from faultlab_operator.resources.containers import Image, Resources, SecretName
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.resources.group import LogicalClocks
 from faultlab_operator.resources.quantity import Quantity
+from faultlab_operator.resources.scheduling import Scheduling
 from faultlab_operator.resources.system import SYSTEM_COLUMNS, LocatedMember, SystemStatus
 
 DEFAULT_LOG_BYTES: Final = 64 * 2**20
@@ -78,7 +79,7 @@ class Testing(Model):
     )
 
 
-class RaftClusterSpec(Model):
+class RaftClusterSpec(Scheduling):
     """The desired state of a Raft cluster."""
 
     replicas: int = Field(

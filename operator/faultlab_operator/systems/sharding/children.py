@@ -12,7 +12,6 @@ from faultlab_operator.children.common import (
     build_child_metadata,
     build_config_map,
     build_selector_labels,
-    compute_digest,
 )
 from faultlab_operator.children.members import (
     build_data_claim,
@@ -20,6 +19,7 @@ from faultlab_operator.children.members import (
     build_headless_service,
     build_member_pod,
     build_stateful_set,
+    hash_member,
     list_member_mounts,
 )
 from faultlab_operator.children.memory_limit import add_memory_limit
@@ -72,7 +72,6 @@ def build_store_children(
         store.spec.image or image,
         pulls,
         list_member_mounts(name),
-        selector,
         store.spec.resources,
         GRACE_PERIOD_S,
     )
@@ -89,7 +88,8 @@ def build_store_children(
             replicas=pods,
             selector=selector,
             pod=pod,
-            config_hash=compute_digest(static_config, pod),
+            scheduling=store.spec,
+            config_hash=hash_member(static_config, pod, selector),
             data_claim=build_data_claim(selector, storage.size, storage.storage_class_name),
         ),
         build_disruption_budget(metadata, selector, _count_evictable(store, directory_size)),

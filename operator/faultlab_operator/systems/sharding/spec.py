@@ -16,6 +16,7 @@ from faultlab_operator.resources.base import Model, Rule
 from faultlab_operator.resources.containers import Image, Resources
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.resources.group import LogicalClocks
+from faultlab_operator.resources.scheduling import Scheduling
 from faultlab_operator.systems.raft.resource import Storage
 
 MAX_NODES: Final = 32
@@ -213,7 +214,7 @@ class Testing(Model):
     )
 
 
-class ShardedStoreSpec(Model):
+class ShardedStoreSpec(Scheduling):
     """The desired state of a sharded store."""
 
     nodes: int = Field(

@@ -9,6 +9,7 @@ from faultlab.contract.run import MemberView
 from faultlab.contract.sharding import ShardsStatus
 from faultlab.text import join_names, pluralize
 from faultlab_operator.children.availability import Needs, require_majority
+from faultlab_operator.children.scheduling import INVALID_POD
 from faultlab_operator.children.status_types import OVERLOADED, ConditionValue
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.resources.system import LocatedMember
@@ -54,9 +55,10 @@ def build_store_status(
     desired_nodes = list_node_names(metadata.name, store.spec.nodes)
     serving = _compute_serving_condition(desired_nodes, views, leader, pods)
     nodes = _build_node_entries(list_node_names(metadata.name, wanted_pods), views, leader, before.nodes)
+    is_decided_by_spec = settled[1] == INVALID_POD or (serving[0] and not settled[0])
     conditions = before.conditions
     for kind, condition in (
-        ("Ready", settled if serving[0] and not settled[0] else serving),
+        ("Ready", settled if is_decided_by_spec else serving),
         (SETTLED, settled),
         (OVERLOADED, _compute_overloaded_condition(nodes)),
     ):

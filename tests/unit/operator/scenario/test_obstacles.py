@@ -163,6 +163,14 @@ def test_a_refused_system_is_waited_for_as_long_as_it_may_change(
     assert found.complaint == "shop: why" or not hopeless
 
 
+def test_a_system_whose_pods_are_invalid_is_hopeless() -> None:
+    cache = Cache()
+    ready = {"type": "Ready", "status": "False", "reason": "InvalidPod", "message": "why"}
+    system(cache, conditions=[ready | {"lastTransitionTime": at(0)}])
+    found = add_obstacles({SHOP: UNREADY}, cache, {}, EPOCH, EPOCH + timedelta(seconds=5))[SHOP]
+    assert (found.hopeless, found.complaint) == (True, "shop: why")
+
+
 def test_a_hopeless_run_ends_at_once_with_the_reason() -> None:
     def bad_image(world: SimulatedWorld) -> None:
         stuck = ObservedSystem(exists=bool(world.done), complaint="demo-0: InvalidImageName", hopeless=True)
