@@ -143,7 +143,7 @@ def filter_for_system(system: str, change: Change) -> Change | None:
             return msgspec.structs.replace(
                 change,
                 systems=tuple(state for state in change.systems if state.id == system),
-                faults=tuple(fault for fault in change.faults if _may_affect(system, fault)),
+                faults=tuple(kept for fault in change.faults if (kept := _filter_fault(system, fault))),
                 runs=tuple(_drop_files(run) for run in change.runs if system in run.systems),
                 loads=(),
                 spreads=(),
@@ -152,7 +152,7 @@ def filter_for_system(system: str, change: Change) -> Change | None:
         case System():
             return change if change.id == system else None
         case Fault():
-            return change if _may_affect(system, change) else None
+            return _filter_fault(system, change)
         case Run():
             return _drop_files(change) if system in change.systems else None
         case Mark():
@@ -162,17 +162,17 @@ def filter_for_system(system: str, change: Change) -> Change | None:
     return None
 
 
-def _may_affect(system: str, fault: Fault) -> bool:
-    """Returns whether the fault may affect the system.
+def _filter_fault(system: str, fault: Fault) -> Fault | None:
+    """Returns what the system's loads get of the fault; None if it cannot affect the system.
 
     A fault on machines may hit any pod, and another fault without a system any pod of its namespace. The load
     keeps it if it hits a member.
     """
-    if fault.nodes:
-        return True
-    if fault.system is not None:
-        return fault.system == system
-    return fault.id.split("/")[1] == system.split("/")[1]
+    if fault.nodes and fault.system != system:
+        # A load's page may be open to all, so it learns nothing about the pods of other systems.
+        return msgspec.structs.replace(fault, system=None, members=(), does="", message="")
+    is_in_namespace = fault.id.split("/")[1] == system.split("/")[1]
+    return fault if fault.system == system or (fault.system is None and is_in_namespace) else None
 
 
 def _drop_files(run: Run) -> Run:

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
+import msgspec
 import pytest
 
 from faultlab.contract.web_ui import Change, Fault, Gone, Lab, Load, Mark, Run, System
@@ -37,7 +38,6 @@ def _load_test(uid: str = "1") -> dict[str, Any]:
         (Fault(0, "ProcessFault/lab/a", "ProcessFault", system=THEIRS), False),
         (Fault(0, "ProcessFault/lab/a", "ProcessFault"), True),
         (Fault(0, "ProcessFault/elsewhere/a", "ProcessFault"), False),
-        (Fault(0, "NodeFault/elsewhere/a", "NodeFault", system=THEIRS, nodes=("worker",)), True),
         (Run(0, "1", "lab", "run", systems=(THEIRS, OURS)), True),
         (Run(0, "1", "lab", "run", systems=(THEIRS,)), False),
         (Mark(0, "LeaderElected", "", of=OURS), True),
@@ -48,6 +48,13 @@ def _load_test(uid: str = "1") -> dict[str, Any]:
 )
 def test_a_load_hears_of_its_own_system(change: Change, is_news: bool) -> None:
     assert (filter_for_system(OURS, change) is not None) == is_news
+
+
+def test_a_load_hears_of_any_fault_on_machines_but_not_of_the_pods_of_others() -> None:
+    bare = Fault(0, "NodeFault/elsewhere/a", "NodeFault", makes="drained", nodes=("worker",))
+    aimed = msgspec.structs.replace(bare, system=THEIRS, members=("other-0",), does="drains other-0's node")
+    assert filter_for_system(OURS, aimed) == bare
+    assert filter_for_system(THEIRS, aimed) == aimed
 
 
 async def test_each_load_gets_the_full_state_once_and_then_updates(lab: FakeLab) -> None:

@@ -144,7 +144,7 @@ def test_a_fault_that_selects_by_labels_is_kept_only_if_it_hit_a_member() -> Non
 def test_a_fault_on_machines_is_kept_only_if_a_member_runs_there() -> None:
     timeline = Timeline("a")
     system = System(0, "ours", "RaftCluster", "lab", "demo", members=(Member("demo-0", node="here"),))
-    faults = [Fault(0, node, "NodeFault", system="theirs", nodes=(node,)) for node in ("here", "there")]
+    faults = [Fault(0, node, "NodeFault", nodes=(node,)) for node in ("here", "there")]
     timeline.add_lab_events(LabUpdate((system, *faults)))
     assert _changes(timeline.read("", 0)) == [system, faults[0]]
 

@@ -142,17 +142,13 @@ class Timeline:
 
     def _hits_system(self, fault: Fault) -> bool:
         """Returns whether a fault is aimed at the load's system, or else hit a member or its machine."""
-        systems = (state for state in self._current_state.values() if isinstance(state, System))
-        members = [member for system in systems for member in system.members]
-        if any(member.node in fault.nodes for member in members):
-            return True
         if fault.system is not None:
-            return (
-                not fault.nodes
-            )  # Of the faults on other systems, the operator sends only those on machines.
+            return True  # The operator sends no others.
         pods = {*fault.members, *(pod for edge in fault.edges for pod in (edge.source, edge.target))}
         pods.update(pod for bundle in fault.bundles for pod in (*bundle.sources, *bundle.targets))
-        return any(member.name in pods for member in members)
+        systems = (state for state in self._current_state.values() if isinstance(state, System))
+        members = (member for system in systems for member in system.members)
+        return any(member.name in pods or member.node in fault.nodes for member in members)
 
     def _evict(self, change: Change, data: bytes) -> None:
         """Accounts for a change that leaves the log, and keeps the state that it described."""
