@@ -39,7 +39,7 @@ class MachineEvent(NamedTuple):
     machine: Machine
 
 
-def locate_members(services: Services) -> dict[Key, Machines]:
+def find_machines(services: Services) -> dict[Key, Machines]:
     """Returns the machines of every system, as its status names them. Empty in a cluster of one node."""
     if len(services.cache.list("Node")) == 1:
         return {}

@@ -24,7 +24,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.machines import Machines, locate_members
+from faultlab_operator.faults.machines import Machines, find_machines
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.state import (
     FaultIndex,
@@ -93,7 +93,7 @@ class LabSnapshots:
         `atMs` is 0, so that snapshots can be compared.
         """
         self._used_cache_keys.clear()
-        self.machines = locate_members(self._services)
+        self.machines = find_machines(self._services)
         states = [*self._iter_systems(), *self._iter_loads(), *self._iter_faults(), *self._iter_runs()]
         self._cache = {
             cache_key: entry for cache_key, entry in self._cache.items() if cache_key in self._used_cache_keys

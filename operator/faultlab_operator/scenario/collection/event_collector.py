@@ -9,7 +9,7 @@ from faultlab.contract.member import MemberEvent
 from faultlab_kube.objects import get_status
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.core import Key
-from faultlab_operator.faults.machines import Machines, iter_machine_events, locate_members
+from faultlab_operator.faults.machines import Machines, find_machines, iter_machine_events
 from faultlab_operator.judge.figures.catalog import FIGURES, SAMPLED_EVENT
 from faultlab_operator.members import derive_initial_events
 from faultlab_operator.runs.recorder import Recorder
@@ -63,7 +63,7 @@ class EventCollector:
         """
         cache = self._services.cache
         own = get_own_systems(scenario)
-        machines = locate_members(self._services)
+        machines = find_machines(self._services)
         for key in get_all_systems(scenario):
             obj = cache.get(*key)
             if obj is None or (key in own and classify_ownership(obj, scenario, cache) != "ours"):
