@@ -226,7 +226,9 @@ spec:
               Conditions: Accepted (the pods are there, speak the configured protocol and may be tested),
               Ready (all
 
-              serve; a store''s follow one leader, and a Service has ready endpoints).'
+              serve; a store''s follow one leader, and a Service has ready endpoints), Available and
+
+              SurvivesNodeLoss.'
             properties:
               observedGeneration:
                 minimum: 0

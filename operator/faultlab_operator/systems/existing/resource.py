@@ -23,7 +23,7 @@ PORTS: Final[dict[ClientProtocol, int]] = {"redis": 6379, "etcd": 2379, "postgre
 """The default client port of each store's protocol."""
 
 MAX_MEMBERS: Final = 250
-"""The most pods of an ExistingSystem. Its status lists them all, in less than 150 kB."""
+"""The most pods of an ExistingSystem. Its status lists them all, in about 200 kB."""
 
 LabelKey = Annotated[str, Field(min_length=1, max_length=317)]
 LabelValue = Annotated[
@@ -228,7 +228,8 @@ class ExistingSystemStatus(SystemStatus):
     """What the operator sees of the members.
 
     Conditions: Accepted (the pods are there, speak the configured protocol and may be tested), Ready (all
-    serve; a store's follow one leader, and a Service has ready endpoints).
+    serve; a store's follow one leader, and a Service has ready endpoints), Available and
+    SurvivesNodeLoss.
     """
 
     ready_members: str | None = Field(
