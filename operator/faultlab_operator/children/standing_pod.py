@@ -44,7 +44,7 @@ def _avoid_nodes(pod: Object, nodes: Sequence[str]) -> None:
         "requiredDuringSchedulingIgnoredDuringExecution", {"nodeSelectorTerms": [{}]}
     )
     # A node needs to match only one term. A requirement on a field takes only one value.
-    for term in required["nodeSelectorTerms"]:
+    for term in required.get("nodeSelectorTerms", ()):
         for node in nodes:
             term.setdefault("matchFields", []).append(
                 {"key": "metadata.name", "operator": "NotIn", "values": [node]}
