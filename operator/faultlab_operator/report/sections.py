@@ -88,6 +88,11 @@ def _list_stages(record: FaultRecord, members: int) -> list[tuple[str, str, str,
         verified = "the new pods were Ready"
         if record.replacement.refused:
             observed = "each pod was gone, or its budget had refused"
+    if record.opened_at:
+        injected = "the lab first missed a member"
+        observed = "its absence was no hiccup"
+        healed = "the members were back"
+        verified = "as many of them served as before"
     steps = [
         ("injected", injected, record.injected_at),
         ("observed", observed, record.observed_at),

@@ -29,6 +29,7 @@ def scenario(path: str = "", **changes: Any) -> dict[str, Any]:
 
 
 SYSTEM = "spec.systems.0.spec"
+WINDOW = {"at": "1s", "fault": {"kind": "OutsideFault", "spec": {"duration": "5s"}}}
 
 
 @pytest.mark.slow
@@ -49,6 +50,7 @@ SYSTEM = "spec.systems.0.spec"
             "NetworkPartition .*-fault-1 is refused: .*spec.topology.with.role",
         ),
         (scenario("spec.timeline.0.fault.spec.topology", **{"with": 2**63}), "spec.topology.with"),
+        (scenario("spec", timeline=[WINDOW]), "does not support OutsideFault"),
         (scenario("spec.load.system", name="other"), "scenarios that create one RaftCluster"),
     ],
 )

@@ -289,3 +289,13 @@ async def test_no_event_is_later_than_its_arrival_whatever_a_members_clock_says(
     members[0].emit("RoleChanged", wall_time="2099-01-01T00:00:00.000000Z")
     await until(lambda: len(seen) == 2)
     assert parse_time(seen[1].wall_time) <= datetime.now(UTC)
+
+
+async def test_failed_polls_do_not_move_a_members_last_answer(hub: MembersHub, members: list[Any]) -> None:
+    follow(hub, members)
+    await until(lambda: hub.get_last_answer(DEMO, "demo-1") is not None)
+    await members[1].stop()
+    await until(lambda: not hub.get_views(DEMO)["demo-1"].reachable)
+    answered_at = hub.get_last_answer(DEMO, "demo-1")
+    await hub.refresh(DEMO)
+    assert hub.get_last_answer(DEMO, "demo-1") == answered_at

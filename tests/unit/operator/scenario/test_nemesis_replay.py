@@ -195,3 +195,12 @@ def test_a_long_timeline_has_time_for_the_delays_of_its_entries() -> None:
     spec = ScenarioSpec.model_validate(SPEC | {"timeline": SPEC["timeline"] * 100, "timeout": "1h"})
     assert step(spec, 200).progress.phase == "Fault"
     assert step(spec, 400).progress.phase == "Heal"
+
+
+@pytest.mark.slow
+def test_a_window_is_replayed_from_its_opening_and_not_from_the_effect(tmp_path: Path) -> None:
+    window = {"kind": "OutsideFault", "spec": {"duration": "8s", "instruction": "stop it"}}
+    outside = replace(make_fault("outside", 9, 12, 0), opened_at=at(6 * S), **window)
+    faults = [outside, make_fault("kill", 15, 17, 1)]
+    spec = write_replay(tmp_path, faults, timeline=[{"at": "1s", "fault": window}])
+    assert spec["timeline"][0] == {"at": "1.0s", "fault": window}

@@ -93,3 +93,10 @@ def test_a_short_lease_is_raised_unless_a_setting_or_a_timeline_needs_it(tmp_pat
     for kept in (read_subject(file, "lease=2s"), read_subject(LESSON)):
         assert kept.system["lease"] == "2s"
         assert "can hide failures" in kept.source.notes[-1]
+
+
+@pytest.mark.parametrize("kind", ["NodeFault", "OutsideFault"])
+def test_a_timeline_with_a_fault_that_find_cannot_repeat_is_refused(tmp_path: Path, kind: str) -> None:
+    timeline = [{"at": "1s", "fault": {"kind": kind, "spec": {"duration": "5s"}}}]
+    with pytest.raises(CliError, match=f"{kind}.*faultlab run"):
+        read_subject(write_lesson(tmp_path, timeline=timeline))
