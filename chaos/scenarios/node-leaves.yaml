@@ -10,8 +10,8 @@ spec:
   description: >
     When kubectl scales a store down, no key may ever have fewer copies than it should. So the node that
     leaves is drained: its shards are copied to other nodes and change hands one after another. Its pod is
-    deleted once it holds nothing. As in any StatefulSet only the last node can leave, and the first three
-    keep the map.
+    deleted once it holds nothing. As in any StatefulSet only the last node can leave, and never one of the
+    three that keep the map.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore
