@@ -105,7 +105,7 @@ def _add_refusal(key: Key, state: ObservedSystem, cache: Cache, now: datetime) -
     patience_s = {**SYSTEMS[key.kind].topology.patience_s, INVALID_POD: 0}
     for condition in conditions:
         is_refused = (condition["type"], condition["status"]) == ("Accepted", "False")
-        if (is_refused and condition["reason"] in patience_s) or condition["reason"] == INVALID_POD:
+        if (is_refused and condition["reason"] in patience_s) or condition.get("reason") == INVALID_POD:
             lasted_s = (now - parse_time(condition["lastTransitionTime"])).total_seconds()
             return replace(
                 state,
