@@ -82,6 +82,10 @@ spec:
             {{- if (.Values.nodeFaults).enabled }}
             - name: FAULTLAB_NODE_FAULTS
               value: "true"
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             {{- end }}
             - name: FAULTLAB_DATA_DIR
               value: /data

@@ -56,6 +56,8 @@ class Settings:
     """The namespace of the operator and the agents."""
     pod_name: Annotated[str, Field(alias="POD_NAME")] = field(default_factory=socket.gethostname)
     pod_uid: Annotated[str, Field(alias="POD_UID")] = field(default_factory=lambda: str(uuid4()))
+    node_name: Annotated[str, Field(alias="NODE_NAME")] = ""
+    """The node that the operator runs on; empty if it runs outside the cluster."""
     watch_namespaces: Annotated[
         tuple[str, ...],
         Field(alias="FAULTLAB_NAMESPACES"),

@@ -3,12 +3,11 @@
 from typing import TYPE_CHECKING, Final
 
 from faultlab.contract.labels import CHAOS, SCENARIO, SYSTEM_KIND, SYSTEM_NAME
-from faultlab_kube.objects import get_labels, has_ended
+from faultlab_kube.objects import get_labels
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.node.resource import HitPod, NodeFault
 from faultlab_operator.faults.scope import check_namespace
-from faultlab_operator.kube.resources import APP_NAME
 from faultlab_operator.systems import SYSTEMS
 
 if TYPE_CHECKING:
@@ -45,25 +44,24 @@ def check_consent(services: "Services", fault: NodeFault) -> None:
     check_installation(services)
     check_namespace(fault.metadata.namespace, cache)
     for name in fault.status.node_names:
-        _check_node(name, cache)
+        _check_node(name, services)
     for pod in fault.status.pods:
         _check_pod(pod, fault, cache)
 
 
-def _check_node(name: str, cache: Cache) -> None:
+def _check_node(name: str, services: "Services") -> None:
     """Raises Refusal for a control plane, for the operator's node, and for a node without consent."""
-    labels = get_labels(cache.get("Node", "", name) or {})
+    labels = get_labels(services.cache.get("Node", "", name) or {})
     if _CONTROL_PLANE_LABELS & labels.keys():
         raise Refusal(
             "Protected", f"node {name} is a control plane, which no fault may affect: aim at a worker"
         )
-    for pod in cache.list("Pod", labels={APP_NAME: "faultlab-operator"}):
-        if pod["spec"].get("nodeName") == name and not has_ended(pod):
-            raise Refusal(
-                "Protected",
-                f"node {name} runs the operator, which has to prove the fault and its heal: aim at another "
-                "node, or move the operator with the chart's value operator.nodeSelector",
-            )
+    if name == services.settings.node_name:
+        raise Refusal(
+            "Protected",
+            f"node {name} runs the operator, which has to prove the fault and its heal: aim at another node, "
+            "or move the operator with the chart's value operator.nodeSelector",
+        )
     if labels.get(CHAOS) != "enabled":
         raise Refusal(
             "NodeNotEnabled",

@@ -18,7 +18,6 @@ from faultlab_operator.core import Key, Settings
 from faultlab_operator.core.nodes import ZONE_LABEL
 from faultlab_operator.faults.leases import OWNER
 from faultlab_operator.faults.node import cut
-from faultlab_operator.kube.resources import APP_NAME
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until
@@ -182,8 +181,7 @@ def keep_one_node(lab: NodeLab) -> None:
 
 
 def add_operator(lab: NodeLab) -> None:
-    lab.pod("operator", "10.2.1.60", "node-2")
-    lab.change("Pod", "operator", labels={APP_NAME: "faultlab-operator"})
+    use_settings(lab, node_faults=True, node_name="node-2")
 
 
 def add_load(lab: NodeLab, labels: dict[str, str]) -> None:
@@ -326,7 +324,6 @@ async def test_a_power_off_counts_only_once_the_containers_are_dead(lab: NodeLab
     [
         (lambda lab: lab.node("node-2", **{CHAOS: ""}), "NodeNotEnabled"),
         (lambda lab: lab.stranger("ledger"), "NamespaceNotEnabled"),
-        (add_operator, "Protected"),
     ],
 )
 async def test_a_fault_heals_once_it_is_no_longer_allowed(lab: NodeLab, arrange: Any, reason: str) -> None:
@@ -337,6 +334,17 @@ async def test_a_fault_heals_once_it_is_no_longer_allowed(lab: NodeLab, arrange:
         await until(lambda: lab.status(key).get("healVerifiedAt"))
     assert lab.status(key)["reason"] == reason
     assert all(fault.killed_pods == ("demo-2-1",) for fault in lab.agents.sent)
+
+
+async def test_an_operator_that_starts_on_the_lost_node_does_not_cut_itself_off(lab: NodeLab) -> None:
+    key = lab.fault(**LEADER, duration="1h")
+    async with driven(lab, key):
+        await until(lambda: lab.status(key).get("observedAt"))
+    add_operator(lab)
+    lab.agents.sent.clear()
+    async with driven(lab, key):
+        await until(lambda: lab.status(key).get("healVerifiedAt"))
+    assert not lab.agents.sent
 
 
 async def test_a_second_fault_on_a_node_waits_for_the_first_ones_heal(lab: NodeLab) -> None:
