@@ -286,8 +286,29 @@ async def test_a_fault_without_a_system_has_a_beginning_and_warns_the_pods(lab: 
     key = lab.fault(nodes=["node-1"])
     async with driven(lab, key):
         await until(lambda: lab.status(key).get("healVerifiedAt"))
+        await asyncio.sleep(1)
     assert lab.status(key)["beganAt"] <= lab.status(key)["observedAt"]
     assert [name for name, _ in lab.kube.pod_events] == ["demo-1", "demo-4"]
+    assert "Recovered" not in lab.conditions(key)
+
+
+@pytest.mark.slow
+async def test_a_member_has_not_recovered_while_its_status_is_from_before_the_power_off(lab: NodeLab) -> None:
+    def report_ready(container_id: str) -> None:
+        pod = copy.deepcopy(dict(lab.cache.get("Pod", NAMESPACE, "demo-2") or {}))
+        pod["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
+        pod["status"]["containerStatuses"] = [{"containerID": container_id, "state": {"running": {}}}]
+        pod["status"]["initContainerStatuses"] = [{"containerID": "set-up", "state": {"terminated": {}}}]
+        lab.kube.put(pod)
+
+    report_ready("killed")
+    key = lab.fault(**LEADER)
+    async with driven(lab, key):
+        await until(lambda: lab.status(key).get("healVerifiedAt"))
+        await asyncio.sleep(6)
+        assert lab.conditions(key)["Recovered"] == "False"
+        report_ready("new")
+        await until(lambda: lab.conditions(key)["Recovered"] == "True")
 
 
 async def test_the_fault_outlasts_its_pods_and_its_system(lab: NodeLab) -> None:
