@@ -23,6 +23,7 @@ from faultlab_cli.simulated.users import SimulatedLoad
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.errors import OperatorError
+from faultlab_operator.faults.node.resource import NodeFault
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge_run import judge_directory
@@ -273,6 +274,12 @@ def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
 
     Raises NotSimulatedError for other systems, and for faults, checks or a load that cannot be simulated.
     """
+    if any(entry.fault.kind == NodeFault.kind_name for entry in scenario.spec.timeline):
+        # No NotSimulatedError, whose advice is the embedded world: that has only one node.
+        raise CliError(
+            "the simulation has no nodes for a NodeFault to take away: use a cluster of several nodes, such "
+            "as that of `make kind-up`"
+        )
     systems = get_all_systems(scenario)
     if len(systems) != 1 or systems[0].kind != RaftCluster.kind_name or not scenario.spec.systems:
         system_names = ", ".join(f"{key.kind} {key.name}" for key in systems)

@@ -30,6 +30,10 @@ def scenario(path: str = "", **changes: Any) -> dict[str, Any]:
 
 SYSTEM = "spec.systems.0.spec"
 WINDOW = {"at": "1s", "fault": {"kind": "OutsideFault", "spec": {"duration": "5s"}}}
+NODE_LOSS = {
+    "at": "1s",
+    "fault": {"kind": "NodeFault", "spec": {"action": "isolate", "nodes": ["a"], "duration": "5s"}},
+}
 
 
 @pytest.mark.slow
@@ -51,6 +55,7 @@ WINDOW = {"at": "1s", "fault": {"kind": "OutsideFault", "spec": {"duration": "5s
         ),
         (scenario("spec.timeline.0.fault.spec.topology", **{"with": 2**63}), "spec.topology.with"),
         (scenario("spec", timeline=[WINDOW]), "does not support OutsideFault"),
+        (scenario("spec", timeline=[NODE_LOSS]), "no nodes for a NodeFault.*kind-up`$"),
         (scenario("spec.load.system", name="other"), "scenarios that create one RaftCluster"),
     ],
 )
