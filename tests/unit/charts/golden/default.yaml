@@ -95,7 +95,7 @@ rules:
     resourceNames: [faultlab-cross-namespace, faultlab-pod-faults]
     verbs: [get]
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
+    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, nodefaults, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
     verbs: [list, watch]
   - apiGroups: [apps]
     resources: [statefulsets]
@@ -105,18 +105,18 @@ rules:
     verbs: [list, watch]
   # A scenario makes its systems, load and faults, and removes them when it is done.
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, shardedstores, stressfaults]
+    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, nodefaults, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, shardedstores, stressfaults]
     verbs: [create, patch, delete]
   # From the lab's page scenarios are run, and a finished one makes room for the next of its name.
   - apiGroups: [faultlab.dev]
     resources: [scenarios]
     verbs: [create, delete]
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups/status, clockfaults/status, diskfaults/status, existingsystems/status, httpfaults/status, liefaults/status, loadtests/status, lockcomparisons/status, multileaderstores/status, networkfaults/status, networkpartitions/status, orderprocessings/status, paxosgroups/status, podfaults/status, processfaults/status, quorumstores/status, raftclusters/status, replicatedstores/status, scenarios/status, shardedstores/status, stressfaults/status]
+    resources: [byzantinegroups/status, clockfaults/status, diskfaults/status, existingsystems/status, httpfaults/status, liefaults/status, loadtests/status, lockcomparisons/status, multileaderstores/status, networkfaults/status, networkpartitions/status, nodefaults/status, orderprocessings/status, paxosgroups/status, podfaults/status, processfaults/status, quorumstores/status, raftclusters/status, replicatedstores/status, scenarios/status, shardedstores/status, stressfaults/status]
     verbs: [patch]
   # When a status is refused, the operator looks whether another object has taken the name meanwhile.
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
+    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, nodefaults, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
     verbs: [get]
   # A system's children, by server-side apply (which is patch, and create where there is none yet).
   - apiGroups: [""]
@@ -592,6 +592,8 @@ spec:
           - networkfaults/status
           - networkpartitions
           - networkpartitions/status
+          - nodefaults
+          - nodefaults/status
           - podfaults
           - podfaults/status
           - processfaults
@@ -609,7 +611,7 @@ spec:
       expression: "!authorizer.group('faultlab.dev').resource('*').check(request.operation.lowerAscii()).allowed()"
   variables:
     - name: plurals
-      expression: '{"ClockFault":"clockfaults","DiskFault":"diskfaults","HttpFault":"httpfaults","LieFault":"liefaults","NetworkFault":"networkfaults","NetworkPartition":"networkpartitions","PodFault":"podfaults","ProcessFault":"processfaults","StressFault":"stressfaults"}'
+      expression: '{"ClockFault":"clockfaults","DiskFault":"diskfaults","HttpFault":"httpfaults","LieFault":"liefaults","NetworkFault":"networkfaults","NetworkPartition":"networkpartitions","NodeFault":"nodefaults","PodFault":"podfaults","ProcessFault":"processfaults","StressFault":"stressfaults"}'
     - name: faults
       expression: >-
         request.kind.kind == 'Scenario' ? dyn(object).spec.?timeline.orValue([]).map(e, e.fault) : [dyn(object)]
@@ -1203,7 +1205,7 @@ rules:
     resourceNames: [faultlab-agent]
     verbs: [get]
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
+    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, nodefaults, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
     verbs: [list]
 ---
 # Source: faultlab/templates/tests/check.yaml
@@ -1362,7 +1364,7 @@ spec:
             fieldRef:
               fieldPath: metadata.namespace
         - name: KINDS
-          value: byzantinegroups,clockfaults,diskfaults,existingsystems,httpfaults,liefaults,loadtests,lockcomparisons,multileaderstores,networkfaults,networkpartitions,orderprocessings,paxosgroups,podfaults,processfaults,quorumstores,raftclusters,replicatedstores,scenarios,shardedstores,stressfaults
+          value: byzantinegroups,clockfaults,diskfaults,existingsystems,httpfaults,liefaults,loadtests,lockcomparisons,multileaderstores,networkfaults,networkpartitions,nodefaults,orderprocessings,paxosgroups,podfaults,processfaults,quorumstores,raftclusters,replicatedstores,scenarios,shardedstores,stressfaults
       resources:
         requests:
           cpu: 20m
