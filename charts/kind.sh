@@ -370,6 +370,9 @@ label_workers() {
     done
     index=$((index + 1))
   done
+  # Whenever a volume is made or deleted, a pod of this namespace runs on its worker for a moment.
+  kubectl --context "$CONTEXT" label namespaces faultlab.dev/chaos=enabled \
+    --selector 'kubernetes.io/metadata.name=local-path-storage,!faultlab.dev/chaos'
 }
 
 # DNS and new volumes must outlive any worker. Both tolerate the control plane, but start on the first Ready node.
