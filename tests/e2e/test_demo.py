@@ -22,7 +22,7 @@ EVIDENCE = {
 
 @NEEDS_A_CORE
 @pytest.mark.essential
-@pytest.mark.smoke
+@pytest.mark.also_on_kind
 @pytest.mark.root
 def test_the_demo_ends_in_pass_with_proof(world_lab: Lab, tmp_path: Path) -> None:
     verdict = passes(world_lab, DEMO, tmp_path)

@@ -23,9 +23,15 @@ pytestmark = pytest.mark.e2e
 SCENARIOS = sorted((ROOT / "chaos" / "scenarios").glob("*.yaml"))
 MAIN_SYSTEMS = re.compile(r"\bkind: (RaftCluster|LockComparison|ShardedStore)\b")
 OF_A_SYSTEM = frozenset(
-    {"etcd-leader-partition", "lock-holder-pauses", "partition-during-a-move", "paxos-duelling-proposers"}
+    {
+        "etcd-leader-partition",
+        "lock-holder-pauses",
+        "partition-during-a-move",
+        "paxos-duelling-proposers",
+        "raft-node-loss",
+    }
 )
-"""One of each system, beside the demo: what is tried on a cluster as well."""
+"""One of each system: what CI tries on a cluster."""
 OF_A_FAMILY = frozenset(
     {
         *OF_A_SYSTEM,

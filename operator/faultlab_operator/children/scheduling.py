@@ -1,6 +1,7 @@
 """Puts a resource's scheduling fields into its pods, and spreads members over zones and nodes by default."""
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final
 
 import msgspec
 
@@ -46,7 +47,7 @@ def build_node_spread(selector: dict[str, str]) -> Object:
     return _build_anti_affinity(selector, {_NODE: 100})
 
 
-def postpone_spread(stateful_set: Object, live: Object) -> None:
+def postpone_spread(stateful_set: Object, live: Mapping[str, Any]) -> None:
     """Leaves the default spread out of the manifest, if the `live` StatefulSet's pods would restart for that
     alone. They get it with their next image or configuration.
     """
