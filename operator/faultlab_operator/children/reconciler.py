@@ -159,13 +159,13 @@ class BaseReconciler(ABC, Generic[ResourceT]):
         return await services.kube.patch_status(*key, status.wire(), uid=resource.metadata.uid)
 
     def _report_unschedulable(self, key: Key, resource: ResourceT, status: SystemStatus) -> None:
-        """Adds to a false Ready condition why the first pod without a node has none, unless it says so."""
+        """Adds to a false Ready condition why the first pod without a node has none, unless it is there."""
         ready = find_condition(status.conditions, "Ready")
         if ready is None or ready.status == "True":
             return
         pods = list_own_pods(self._services.cache, key, resource.metadata.uid)
         problem = find_first_problem([pod for pod in pods if not pod["spec"].get("nodeName")])
-        if problem is not None and problem.reason not in ready.message:
+        if problem is not None and problem.detail not in ready.message:
             ready.message = f"{ready.message[:1024]}; {problem.message}"
 
     def _forget_predecessor(self, key: Key, obj: Object) -> None:

@@ -82,7 +82,7 @@ def describe_pod_error(pod: Mapping[str, Any]) -> str:
 
 def _format_error(reason: str, message: str | None) -> str:
     """Returns a pod's error, short enough to be a part of a condition's message."""
-    return textwrap.shorten(f"{reason}: {message or 'see its pod'}", 300, placeholder=" ... (see its pod)")
+    return textwrap.shorten(f"{reason}: {message or 'see its pod'}", 150, placeholder=" ... (see its pod)")
 
 
 def _observe_member(
