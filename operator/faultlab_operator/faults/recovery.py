@@ -10,7 +10,6 @@ from typing import Final
 
 from faultlab.text import join_names
 from faultlab_operator.children.ownership import is_terminating
-from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.common.formatting import abridge
 from faultlab_operator.common.pod_problems import MIN_UPTIME, describe_instability
 from faultlab_operator.common.readiness import is_pod_ready
@@ -49,13 +48,11 @@ async def report_recovery(services: Services, fault: FaultResource, write: Fault
     if not is_reported and (now - healed).total_seconds() > NOTICE_S:
         return False
     has_ended_any = bool(is_reported or status.restarts or kind.kills(fault))
-    # A kubelet that was cut off reports late that its containers have died.
-    dead = kind.kills(fault) if fault.spec.on_nodes and kind.get_api(fault) is None else frozenset()
     targets = await _find_targets(services, fault)
     problems = [
         f"{name} has not come back: {problem}"
         for name, pod in sorted(targets.items())
-        if (problem := _explain_absence(pod, healed, now, dead, must_be_ready=has_ended_any))
+        if (problem := _explain_absence(pod, healed, now, must_be_ready=has_ended_any))
     ]
     if not (problems or has_ended_any):
         return False
@@ -111,17 +108,12 @@ async def _find_targets(services: Services, fault: FaultResource) -> dict[str, O
     return targets
 
 
-def _explain_absence(
-    pod: Object | None, healed: datetime, now: datetime, dead: frozenset[str], *, must_be_ready: bool
-) -> str:
+def _explain_absence(pod: Object | None, healed: datetime, now: datetime, *, must_be_ready: bool) -> str:
     """Returns why a target does not count as running; empty if it does."""
     if pod is None:
         return "it has no pod"
     if is_terminating(pod):
         return "its pod is terminating"
-    for container in list_container_statuses(pod):
-        if container.get("containerID") in dead and "running" in (container.get("state") or {}):
-            return "its kubelet has not reported a new container yet"
     if problem := describe_instability(pod, healed, now):
         return problem
     return "its pod is not Ready" if must_be_ready and not is_pod_ready(pod) else ""

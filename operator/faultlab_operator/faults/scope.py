@@ -38,7 +38,11 @@ def find_scope(fault: FaultResource, cache: Cache) -> Scope:
     nodes = {node["metadata"]["name"]: node for node in cache.list("Node")}
     # A system only helps to choose the nodes. The fault and its proofs go on if the system is deleted.
     if fault.spec.selector is None or fault.status.is_true("Selected"):
-        return Scope(Key("", fault.target_namespace, ""), (), (), {}, nodes=nodes)
+        namespace = fault.target_namespace
+        pods = locate_pods(
+            fault, (pod["metadata"]["name"] for pod in fault.status.hit_pods), namespace, cache
+        )
+        return Scope(Key("", namespace, ""), (), (), pods, nodes=nodes)
     return replace(_find_system(fault, cache), nodes=nodes)
 
 

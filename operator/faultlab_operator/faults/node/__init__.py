@@ -23,11 +23,6 @@ def _choose_verb(fault: NodeFault) -> Verb:
     return verb._replace(manner=f"and hit the pods {pods}" if pods else "and hit only system pods")
 
 
-def _list_killed_containers(fault: NodeFault) -> frozenset[str]:
-    """Returns the IDs of the containers that die with their nodes."""
-    return frozenset().union(*(pod.containers for pod in fault.status.pods))
-
-
 FAULT: Final[FaultKind[NodeFault]] = FaultKind(
     resource=NodeFault,
     verb=Verb("hit", "hits", "hit"),
@@ -54,7 +49,7 @@ FAULT: Final[FaultKind[NodeFault]] = FaultKind(
     ),
     obstacles=consent.OBSTACLES | selection.OBSTACLES,
     makes=lambda fault: _VERBS[fault.spec.action].done,
-    kills=_list_killed_containers,
+    kills=lambda fault: fault.status.container_ids,
     # A kubelet whose connections were cut takes most of a minute to report again.
     heal_wait_s=120.0,
 )

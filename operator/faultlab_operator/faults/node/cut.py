@@ -91,6 +91,13 @@ async def _check_return(agents: "Agents", fault: NodeFault, node: HitNode, scope
         return f"the kubelet of node {node.name} does not answer yet"
     if node.name not in scope.nodes or is_not_ready(scope.nodes[node.name]):
         return f"node {node.name} is not Ready yet"
+    # Until the kubelet reports the deaths, its pods and their systems seem Ready. After an interruption,
+    # some of the listed containers may rightly be alive.
+    status = fault.status
+    if fault.spec.action == "powerOff" and status.observed_at and not status.is_true("Interrupted"):
+        for name, pod in scope.pods.items():
+            if pod.is_running and pod.ref.container_id in status.container_ids:
+                return f"the kubelet of node {pod.node} has not reported yet that {name} died"
     return ""
 
 

@@ -156,6 +156,11 @@ class NodeFaultStatus(TargetedStatus):
         return tuple(node.name for node in self.nodes)
 
     @property
+    def container_ids(self) -> frozenset[str]:
+        """The IDs of the containers that end with their nodes."""
+        return frozenset().union(*(pod.containers for pod in self.pods))
+
+    @property
     def hit_pods(self) -> list[dict[str, Any]]:
         """References to all pods that the fault hits."""
         return [

@@ -6,6 +6,7 @@ The members are demo-0 and demo-3 on node-0, demo-1 and demo-4 on node-1, and th
 import asyncio
 import copy
 import socket
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -42,9 +43,14 @@ class NodeAgents(FakeAgents):
     firewalled: tuple[str, ...] = ()
     """The addresses that never answer."""
     sent: list[Any] = field(default_factory=list)
+    report_death: Callable[[str], None] = lambda _uid: None
+    """Called with the uid of each killed pod, in place of its kubelet."""
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
         self.sent += wanted.injections
+        for injection in wanted.injections:
+            for uid in injection.killed_pods:
+                self.report_death(uid)
         return await super().put(node, wanted)
 
     async def fetch_active_injections(self, node: str) -> InjectionsStatus:
@@ -70,12 +76,19 @@ class NodeLab(Lab):
         self.others: list[dict[str, Any]] = []
         """The pods that the cache lacks."""
         self.kube.list = self._list_pods  # type: ignore[method-assign,assignment]
+        self.agents.report_death = self._report_death
         self.install_policy(name="faultlab-node-faults")
         for name in ZONES:
             self.node(name)
         for index, name in enumerate(MEMBERS):
             self.pod(name, f"10.{index % 3}.1.{index}", f"node-{index % 3}")
         self.pod("demo-load", "10.0.1.9", "node-0", component="load")
+
+    def _report_death(self, uid: str) -> None:
+        for pod in map(copy.deepcopy, self.cache.list("Pod")):
+            if pod["metadata"].get("uid") == uid and "state" not in pod["status"]["containerStatuses"][0]:
+                pod["status"]["containerStatuses"][0]["state"] = {"terminated": {}}
+                self.kube.put(pod)
 
     async def _list_pods(self, _kind: str, *, fields: str) -> list[Any]:
         pods = (*self.cache.list("Pod"), *self.others)
@@ -293,22 +306,24 @@ async def test_a_fault_without_a_system_has_a_beginning_and_warns_the_pods(lab: 
 
 
 @pytest.mark.slow
-async def test_a_member_has_not_recovered_while_its_status_is_from_before_the_power_off(lab: NodeLab) -> None:
+async def test_the_heal_is_not_proven_while_a_pods_status_is_from_before_the_power_off(lab: NodeLab) -> None:
     def report_ready(container_id: str) -> None:
         pod = copy.deepcopy(dict(lab.cache.get("Pod", NAMESPACE, "demo-2") or {}))
         pod["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
         pod["status"]["containerStatuses"] = [{"containerID": container_id, "state": {"running": {}}}]
-        pod["status"]["initContainerStatuses"] = [{"containerID": "set-up", "state": {"terminated": {}}}]
         lab.kube.put(pod)
 
     report_ready("killed")
+    lab.agents.report_death = lambda _uid: None
     key = lab.fault(**LEADER)
     async with driven(lab, key):
+        await until(lambda: lab.status(key).get("healedAt"))
+        await asyncio.sleep(6)
+        assert lab.conditions(key)["HealVerified"] == "Unknown"
+        report_ready("new")
         await until(lambda: lab.status(key).get("healVerifiedAt"))
         await asyncio.sleep(6)
-        assert lab.conditions(key)["Recovered"] == "False"
-        report_ready("new")
-        await until(lambda: lab.conditions(key)["Recovered"] == "True")
+        await until(lambda: lab.conditions(key).get("Recovered") == "True")
 
 
 async def test_the_fault_outlasts_its_pods_and_its_system(lab: NodeLab) -> None:
