@@ -1,5 +1,8 @@
 """Helpers for tests that change a cluster while it serves: start it, load it, inspect it and judge it."""
 
+import base64
+import hashlib
+import hmac
 from pathlib import Path
 from typing import Any
 
@@ -58,6 +61,22 @@ def scale(lab: Lab, namespace: str, replicas: int) -> None:
         headers={"Content-Type": "application/merge-patch+json"},
         json={"spec": {"replicas": replicas}},
     )
+
+
+def hand_over(lab: Lab, namespace: str, to: str, name: str = NAME) -> None:
+    """Asks the leader to hand over to `to`, using the key that members and operator share."""
+    kube = lab.kube()
+    secret = kube.get(f"/api/v1/namespaces/{namespace}/secrets/{name}-peers")
+    key = base64.b64decode(secret["data"]["key"])
+    proof = hmac.new(key, f"admin {name}".encode(), hashlib.sha256).hexdigest()
+    leader = lab.status_of("raft", name, namespace)["leader"]
+    kube.request(
+        "POST",
+        build_pod_proxy_path(namespace, leader, 7002, "/transfer"),
+        headers={"X-Faultlab-Key": proof},
+        json={"to": to},
+    )
+    wait_until(lambda: lab.status_of("raft", name, namespace).get("leader") == to, f"{to} leads", 10)
 
 
 def status(lab: Lab, namespace: str) -> dict[str, Any]:

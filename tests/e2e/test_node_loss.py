@@ -1,6 +1,5 @@
 """A game day on kind: the three examples run, and each worker is lost in turn."""
 
-import json
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -12,6 +11,7 @@ import pytest
 from faultlab.contract.web_ui import TOKEN_HEADER
 from faultlab_operator.core.nodes import is_not_ready
 
+from tests.e2e.clusters import hand_over
 from tests.e2e.kind_lab import KindLab, on_node
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab
 from tests.support.polling import wait_until
@@ -75,17 +75,10 @@ def await_health(lab: KindLab) -> None:
 
 
 def move_leader(lab: KindLab, node: str) -> None:
-    def read_status() -> dict[str, Any]:
-        return lab.status_of("raft", "my-raft", NAMESPACE)
-
-    def prefer(priorities: dict[str, int] | None) -> None:
-        patch = json.dumps({"spec": {"leaderPriority": priorities}})
-        lab.kubectl("-n", NAMESPACE, "patch", "raft", "my-raft", "--type=merge", "-p", patch)
-
-    member = next(member["name"] for member in read_status()["members"] if member["node"] == node)
-    prefer({member: 1})
-    wait_until(lambda: read_status().get("leader") == member, f"{member} leads", 30)
-    prefer(None)
+    status = lab.status_of("raft", "my-raft", NAMESPACE)
+    members = [member["name"] for member in status["members"] if member["node"] == node]
+    if status["leader"] not in members:
+        hand_over(lab, NAMESPACE, members[0], "my-raft")
 
 
 def open_windows(lab: KindLab) -> None:

@@ -1,8 +1,5 @@
 """Members come and go while clients write: nothing is lost, and a leader that is to go hands over first."""
 
-import base64
-import hashlib
-import hmac
 import json
 import time
 from pathlib import Path
@@ -21,6 +18,7 @@ from tests.e2e.clusters import (
     claims,
     cluster,
     events,
+    hand_over,
     is_settled,
     more_load,
     read_condition,
@@ -54,22 +52,6 @@ def _settles(lab: Lab, namespace: str, members: int) -> None:
 
 def _ids(lab: Lab, namespace: str) -> dict[str, str]:
     return {member["name"]: member["id"] for member in status(lab, namespace)["configuration"]["voters"]}
-
-
-def _hand_over(lab: Lab, namespace: str, to: str) -> None:
-    """Asks the leader to hand over to `to`, using the key that members and operator share."""
-    kube = lab.kube()
-    secret = kube.get(f"/api/v1/namespaces/{namespace}/secrets/{NAME}-peers")
-    key = base64.b64decode(secret["data"]["key"])
-    proof = hmac.new(key, f"admin {NAME}".encode(), hashlib.sha256).hexdigest()
-    leader = status(lab, namespace)["leader"]
-    kube.request(
-        "POST",
-        build_pod_proxy_path(namespace, leader, 7002, "/transfer"),
-        headers={"X-Faultlab-Key": proof},
-        json={"to": to},
-    )
-    wait_until(lambda: status(lab, namespace).get("leader") == to, f"{to} leads", 10)
 
 
 def _member_events(lab: Lab, namespace: str, member: str, changes: int) -> list[dict[str, Any]]:
@@ -114,7 +96,7 @@ def test_three_become_five_and_five_three_under_load_and_nothing_is_lost(
     assert budget["spec"]["maxUnavailable"] == 2
     more_load(world_lab, namespace, 600)
 
-    _hand_over(world_lab, namespace, "demo-4")
+    hand_over(world_lab, namespace, "demo-4")
     scale(world_lab, namespace, 3)
     _settles(world_lab, namespace, 3)
     # Two learners, five and three voters by way of joint ones.
