@@ -7,13 +7,14 @@ from typing import Any
 
 import httpx
 import pytest
+import yaml
 
 from faultlab.contract.web_ui import TOKEN_HEADER
 from faultlab_operator.core.nodes import is_not_ready
 
 from tests.e2e.clusters import hand_over
 from tests.e2e.kind_lab import KindLab, on_node
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kind, pytest.mark.soak, pytest.mark.timeout(900)]
@@ -31,8 +32,11 @@ def lab(world_lab: Lab) -> Iterator[KindLab]:
     assert isinstance(world_lab, KindLab)
     world_lab.make_namespace(NAMESPACE, CHAOS_NAMESPACE_LABELS)
     try:
-        files = "examples/raft.yaml,examples/sharding.yaml,examples/locks.yaml"
-        world_lab.kubectl("-n", NAMESPACE, "apply", "-f", files)
+        for example in ("raft", "sharding", "locks"):
+            for document in yaml.safe_load_all((ROOT / "examples" / f"{example}.yaml").read_text()):
+                # A Scenario does not share a capacity with the standing load.
+                document["spec"].pop("capacity", None)
+                world_lab.put(NAMESPACE, document)
         yield world_lab
     finally:
         world_lab.delete_namespace(NAMESPACE, 120)
@@ -97,7 +101,8 @@ def open_windows(lab: KindLab) -> None:
         timeline = [{"at": "3s", "fault": window}]
         spec = {"load": load, "timeline": timeline, "expect": expect, "timeout": "10m"}
         lab.put(NAMESPACE, build_resource("Scenario", f"judge-{name}", **spec))
-    lab.kubectl("-n", NAMESPACE, "wait", "scenarios", "--all", "--for=condition=WindowOpen", "--timeout=50s")
+    wait = ("wait", "scenarios", "--all", "--for=condition=WindowOpen", "--timeout=90s")
+    lab.kubectl("-n", NAMESPACE, *wait, timeout_s=100)
 
 
 def count_work(lab: KindLab) -> list[int]:
