@@ -114,9 +114,11 @@ def count_work(lab: KindLab) -> list[int]:
 
 def assert_all_serve(lab: KindLab) -> None:
     before = count_work(lab)
-    wait_until(
-        lambda: all(now > then + 20 for now, then in zip(count_work(lab), before, strict=True)), "", 10
-    )
+
+    def count_new_work() -> list[int]:
+        return [now - then for now, then in zip(count_work(lab), before, strict=True)]
+
+    print("served:", wait_until(count_new_work, "all serve", 10, holds=lambda counts: min(counts) >= 20))
     assert all(lab.holds(kind, name, "Available", NAMESPACE) for kind, name in SYSTEMS.items())
 
 
@@ -132,7 +134,7 @@ def assert_pages_show(lab: KindLab, lost: str) -> None:
 
 
 @pytest.mark.parametrize("zone", ZONES)
-@pytest.mark.parametrize("lose", [power_off, stop_container])
+@pytest.mark.parametrize("lose", [stop_container, power_off])
 def test_the_examples_outlive_a_worker(
     lab: KindLab, zone: str, lose: Callable[[KindLab, str], AbstractContextManager[None]]
 ) -> None:
