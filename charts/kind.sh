@@ -377,6 +377,8 @@ label_workers() {
 
 # DNS and new volumes must outlive any worker. Both tolerate the control plane, but start on the first Ready node.
 pin_cluster_services() {
+  # With the operator and the loads, it needs twice a worker's share of a busy machine. A rootless engine may refuse.
+  docker update --cpu-shares 2048 "$CLUSTER-control-plane" || true
   local patch='{"spec":{"template":{"spec":{"nodeSelector":{"node-role.kubernetes.io/control-plane":""}}}}}'
   kubectl --context "$CONTEXT" --namespace kube-system patch deployment coredns --patch "$patch" &&
     kubectl --context "$CONTEXT" --namespace local-path-storage patch deployment local-path-provisioner --patch "$patch"
