@@ -45,7 +45,7 @@ class Sighting(NamedTuple):
     heard_at: datetime | None = None
     """When it was last known to be alive, if anything polls it."""
     lost_node: str = ""
-    """Its node, if that is NotReady."""
+    """The member's node, if the node is NotReady."""
 
 
 class _Absence(NamedTuple):
@@ -65,9 +65,9 @@ class Window(msgspec.Struct):
     containers: dict[str, tuple[str, ...]]
     """The containers of each member that served when the window opened."""
     absent: dict[str, _Absence] = {}
-    """Those that do not serve as they did, perhaps only for a moment."""
+    """The members that do not serve as they did, perhaps only for a moment."""
     hit: dict[str, datetime] = {}
-    """Those whose absence was no hiccup, and when each was last heard from."""
+    """The members whose absence was no hiccup, and when each was last heard from."""
     nodes: set[str] = set()
     onset: _Absence | None = None
     observed_at: datetime | None = None

@@ -53,7 +53,7 @@ class NodeInjector:
     """Isolates or powers off the node. Implements `Injector`."""
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = {}
-    """It needs only what partitions and pauses need: `nftables` and `ptrace`."""
+    """A node fault needs only what partitions and pauses need: `nftables` and `ptrace`."""
 
     def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
         """`timeout_s` replaces the short timeout that keeps other faults' leases from running out."""

@@ -90,7 +90,7 @@ class NodeFaultSpec(FaultSpec):
 
     @property
     def all_sides(self) -> tuple[Side, ...]:
-        """Those of `target` and `sharedWith` that the spec has."""
+        """The sides `target` and `sharedWith`, where the spec has them."""
         return tuple(side for side in (self.target, self.shared_with) if side is not None)
 
     @property
@@ -203,7 +203,7 @@ class NodeFault(FaultResource):
 
     @property
     def interruption(self) -> Interruption | None:
-        """That a powered-off node's kubelet was not paused throughout, if so."""
+        """The lapse of a powerOff whose kubelet was not paused throughout, or None."""
         if lapsed := [node.name for node in self.status.nodes if node.lapsed]:
             return Interruption(
                 "KubeletResumed",
