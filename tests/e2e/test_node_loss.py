@@ -118,7 +118,8 @@ def assert_all_serve(lab: KindLab) -> None:
     def count_new_work() -> list[int]:
         return [now - then for now, then in zip(count_work(lab), before, strict=True)]
 
-    print("served:", wait_until(count_new_work, "all serve", 10, holds=lambda counts: min(counts) >= 20))
+    # No rate is expected: on two cores, a lock is taken about once a second here even without a fault.
+    print("served:", wait_until(count_new_work, "all serve", 10, holds=lambda counts: min(counts) >= 10))
     assert all(lab.holds(kind, name, "Available", NAMESPACE) for kind, name in SYSTEMS.items())
 
 
