@@ -1,15 +1,17 @@
 """Puts a resource's scheduling fields into its pods, and spreads members over zones and nodes by default."""
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from faultlab_kube.merge_patch import apply_merge_patch
 from faultlab_operator.children.common import Object
 from faultlab_operator.errors import Blocked, Refused
-from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.resources.scheduling import POD_FIELDS, Scheduling
+
+if TYPE_CHECKING:
+    from faultlab_operator.kube.client import KubeClient
 
 INVALID_POD: Final = "InvalidPod"
 """The reason of a system or load that is blocked until its spec is corrected."""
@@ -87,7 +89,7 @@ def _build_anti_affinity(selector: dict[str, str], weights: dict[str, int]) -> O
     return {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": terms}}
 
 
-async def check_pod(kube: KubeClient, child: Object) -> None:
+async def check_pod(kube: "KubeClient", child: Object) -> None:
     """Raises Blocked if a Pod, or the pod of a StatefulSet, is invalid or has an unknown field.
 
     The API server accepts some StatefulSets whose pods it refuses. A rollout would then delete a member that

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
@@ -29,7 +29,10 @@ from faultlab_operator.runs.record import replace_file
 from faultlab_operator.scenario.environment import ObservedFault
 from faultlab_operator.scenario.manifests import list_member_pods
 from faultlab_operator.scenario.serving import is_member_ready
-from faultlab_operator.services import Services
+
+if TYPE_CHECKING:
+    # The judge describes windows too, and must start without the network libraries.
+    from faultlab_operator.services import Services
 
 WINDOWS_FILE: Final = "outside-faults.json"
 MIN_ABSENCE: Final = timedelta(seconds=3)
@@ -139,7 +142,9 @@ class OutsideFaults:
     `systems` are the run's systems as they were last seen, and `traces` the agents' readings of their pods.
     """
 
-    def __init__(self, services: Services, systems: Mapping[Key, Object], traces: Traces, path: Path) -> None:
+    def __init__(
+        self, services: "Services", systems: Mapping[Key, Object], traces: Traces, path: Path
+    ) -> None:
         self._services = services
         self._systems = systems
         self._traces = traces
