@@ -71,6 +71,7 @@
     - lock-command.md
     - Kubernetes:
         - kubernetes.md
+        - placement.md
         - kubernetes-*.md
 - Reference:
     - reference/README.md

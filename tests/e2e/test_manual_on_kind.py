@@ -12,6 +12,7 @@ from faultlab import __version__
 from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import ROOT
 from tests.e2e.reader import Reader
+from tests.support import manual_pages
 from tests.support.free_ports import free_ports
 from tests.support.polling import wait_until
 
@@ -87,6 +88,33 @@ def test_a_standing_store_is_broken_twice_and_a_mitigator_is_switched_on(reader:
         reader.shell(f"kubectl delete --ignore-not-found -f {','.join(files)}")
 
 
+def test_a_machine_is_stopped_by_hand_and_the_run_is_judged(reader: Reader, tmp_path: Path) -> None:
+    (judge,) = (block for block in manual_pages.blocks("ci.md", "yaml") if "OutsideFault" in block)
+    (tmp_path / "judge.yaml").write_text(judge)
+    try:
+        reader.type("kubectl apply -f examples/raft.yaml")
+        reader.type("kubectl wait --for=condition=Ready raftcluster/my-raft --timeout=3m")
+        assert "zone-a" in reader.type("kubectl get raftclusters -o wide")
+        reader.enter(tmp_path)
+        reader.type("kubectl apply -f judge.yaml")
+        reader.type("kubectl wait scenario/judge --for=condition=WindowOpen --timeout=5m")
+        # A lasting command would run again before each later one, and then name the next leader's node.
+        node = reader.type(
+            'node=$(kubectl get pod "$(kubectl get raft my-raft -o jsonpath={.status.leader})" '
+            "-o jsonpath={.spec.nodeName})",
+            instead={"nodeName})": "nodeName}); printf $node"},
+        )
+        try:
+            reader.type('docker stop -t 0 "$node"', instead={"$node": node})
+            reader.type("kubectl wait scenario/judge --for=condition=WindowOpen=False --timeout=5m")
+        finally:
+            reader.type('docker start "$node"', instead={"$node": node})
+        reader.type("kubectl wait scenario/judge --for=condition=Complete --timeout=10m")
+        assert_passes(reader, "judge")
+    finally:
+        reader.shell(f"kubectl delete --ignore-not-found -f {tmp_path}/judge.yaml,{ROOT}/examples/raft.yaml")
+
+
 def test_the_first_run_and_its_logs(reader: Reader) -> None:
     apply_anew(reader, "kubectl -n faultlab apply -f chaos/scenarios/raft-leader-partition.yaml")
     try:
@@ -158,6 +186,7 @@ def test_namespaces_and_rights(reader: Reader) -> None:
     )
     reader.type("kubectl annotate namespace mine faultlab.dev/allow-faults-from=team-a,team-b")
     reader.type("kubectl label namespace mine faultlab.dev/pod-faults=enabled")
+    reader.type("kubectl label namespace mine faultlab.dev/node-faults=enabled")
     reader.type("kubectl label namespace mine faultlab.dev/diagnostics=enabled")
     reader.type(
         "kubectl -n faultlab-system create role faultlab-token --verb=get --resource=secrets "

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import Mock
 
 import pytest
 
@@ -44,7 +45,7 @@ def make_scenario(uid: str = "one", **changes: Any) -> Scenario:
 
 
 def make_environment(lab: Lab, **changes: Any) -> KubernetesEnvironment:
-    ongoing = SimpleNamespace(recovered_system=None, left_out=(), fault_durations={})
+    ongoing = SimpleNamespace(recovered_system=None, left_out=(), fault_durations={}, outside_faults=Mock())
     return KubernetesEnvironment(lab.services, make_scenario(**changes), cast("OngoingRun", ongoing), 1)
 
 
