@@ -31,6 +31,7 @@ spec:
           target: {role: server, part: etcd}
           sharedWith: {role: server, part: redlock}
           mode: one
+          maxAffected: 3        # two Redis servers and one member of etcd
           action: powerOff
           duration: 15s
   settle: 5s

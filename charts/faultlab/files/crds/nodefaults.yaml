@@ -941,6 +941,9 @@ spec:
         - rule: has(self.spec.selector) || !(has(self.spec.target) || has(self.spec.sharedWith))
           message: 'target and sharedWith name members of a system: write spec.selector: {system: {kind:
             RaftCluster, name: NAME}}'
+        - rule: has(self.spec.selector) || !has(self.spec.maxAffected)
+          message: 'maxAffected counts the members of a system: write spec.selector: {system: {kind: RaftCluster,
+            name: NAME}}'
         - rule: 'self.spec == oldSelf.spec ? true : (has(self.spec.selector) ? has(oldSelf.spec.selector)
             && self.spec.selector == oldSelf.spec.selector : !has(oldSelf.spec.selector)) && (has(self.spec.duration)
             ? has(oldSelf.spec.duration) && self.spec.duration == oldSelf.spec.duration : !has(oldSelf.spec.duration))

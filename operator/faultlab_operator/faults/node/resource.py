@@ -195,6 +195,10 @@ class NodeFault(FaultResource):
             "has(self.spec.selector) || !(has(self.spec.target) || has(self.spec.sharedWith))",
             f"target and sharedWith name members of a system: write spec.selector: {BY_SYSTEM}",
         ),
+        Rule(
+            "has(self.spec.selector) || !has(self.spec.maxAffected)",
+            f"maxAffected counts the members of a system: write spec.selector: {BY_SYSTEM}",
+        ),
         *FaultResource.root_rules[1:],
     )
 

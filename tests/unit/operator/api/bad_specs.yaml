@@ -1283,6 +1283,9 @@
 - name: the node of a member without its system
   resource: {kind: NodeFault, metadata: {name: bad}, spec: {action: drain, target: {role: leader}, duration: 5s}}
   says: [write spec.selector]
+- name: a node fault with a limit on members, but no system whose members it could count
+  resource: {kind: NodeFault, metadata: {name: bad}, spec: {action: drain, nodes: [a], maxAffected: 1, duration: 5s}}
+  says: [maxAffected, write spec.selector]
 - name: a node fault that follows
   resource:
     kind: NodeFault
