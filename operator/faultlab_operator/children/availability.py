@@ -68,7 +68,7 @@ def assess_node_loss(needs: Needs, members: Sequence[LocatedMember]) -> Assessme
         if lacking := _describe_lacking(needs.quorums, left):
             losses.append(f"the loss of machine {node} would leave {lacking}")
     if losses:
-        return False, "QuorumOnOneNode", join_clauses(losses, _MAX_NAMED)
+        return False, "TooFewMembersLeft", join_clauses(losses, _MAX_NAMED)
     if not needs.is_complete:
         return None, "UnknownFailover", "members would be left, but the lab does not know if they take over"
     return True, "EnoughMembersLeft", "enough members would be left after the loss of any one machine"

@@ -165,7 +165,7 @@ class BaseReconciler(ABC, Generic[ResourceT]):
             return
         pods = list_own_pods(self._services.cache, key, resource.metadata.uid)
         problem = find_first_problem([pod for pod in pods if not pod["spec"].get("nodeName")])
-        if problem is not None and problem.detail not in ready.message:
+        if problem is not None and f"{problem.pod}: {problem.reason}" not in ready.message:
             ready.message = f"{ready.message[:1024]}; {problem.message}"
 
     def _forget_predecessor(self, key: Key, obj: Object) -> None:

@@ -108,8 +108,14 @@ def find_pod_problem(pod: Pod) -> PodProblem | None:
     for container in list_container_statuses(pod):
         if problem := _find_container_problem(pod, container):
             return problem
+    return find_scheduling_problem(pod)
+
+
+def find_scheduling_problem(pod: Pod) -> PodProblem | None:
+    """Returns why the scheduler has found no node for the pod, or None."""
     scheduled = get_condition(pod, "PodScheduled")
-    if scheduled.get("status") == "False":
+    # The scheduler tries again at once after an error of its own, such as a conflict over a volume's claim.
+    if scheduled.get("status") == "False" and scheduled.get("reason") != "SchedulerError":
         reason = scheduled.get("reason") or "Unschedulable"
         detail = scheduled.get("message") or ""
         return PodProblem(pod["metadata"]["name"], reason, detail[:MAX_DETAIL_LENGTH])

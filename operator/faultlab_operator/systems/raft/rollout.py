@@ -13,6 +13,7 @@ from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_kube.objects import get_status
 from faultlab_operator.children.rollout import MemberPod, observe_pod
+from faultlab_operator.common.pod_problems import find_scheduling_problem
 from faultlab_operator.common.readiness import describe_refused_config
 from faultlab_operator.systems.raft.summary import summarize
 
@@ -74,10 +75,8 @@ def describe_pod_error(pod: Mapping[str, Any]) -> str:
         waiting = (container.get("state") or {}).get("waiting") or {}
         if waiting.get("reason") not in (None, "ContainerCreating", "PodInitializing"):
             return _format_error(waiting["reason"], waiting.get("message"))
-    for condition in status.get("conditions") or ():
-        if (condition.get("type"), condition.get("status")) == ("PodScheduled", "False"):
-            return _format_error(condition.get("reason") or "not scheduled", condition.get("message"))
-    return ""
+    problem = find_scheduling_problem(pod)
+    return "" if problem is None else _format_error(problem.reason, problem.detail)
 
 
 def _format_error(reason: str, message: str | None) -> str:

@@ -51,10 +51,10 @@ def assess(needs: Needs, names: Collection[str]) -> tuple[bool | None, bool | No
     ("nodes", "down", "survives", "reason"),
     [
         ("aabbc", 0, True, "EnoughMembersLeft"),
-        ("aaabc", 0, False, "QuorumOnOneNode"),
-        ("aaaaa", 0, False, "QuorumOnOneNode"),
+        ("aaabc", 0, False, "TooFewMembersLeft"),
+        ("aaaaa", 0, False, "TooFewMembersLeft"),
         ("abcde", 1, True, "EnoughMembersLeft"),
-        ("aabbc", 1, False, "QuorumOnOneNode"),
+        ("aabbc", 1, False, "TooFewMembersLeft"),
         ("abcde", 3, False, "NotAvailable"),
         ("-bcde", 1, None, "NotScheduled"),
     ],

@@ -278,10 +278,12 @@ async def test_a_member_that_cannot_be_scheduled_says_why(
 ) -> None:
     lab.apply(kind, "demo", spec)
     await until(lambda: lab.get("Pod", pod))
-    unscheduled = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "no pool"}
+    unscheduled = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
+    unscheduled["message"] = "no pool" + " fits" * 40
     lab.registry.patch(
         "pods", NAMESPACE, pod, {"status": {"conditions": [unscheduled]}}, subresource="status"
     )
     await until(
         lambda: f"{pod}: Unschedulable: no pool" in lab.condition(kind, "demo", "Ready").get("message", "")
     )
+    assert lab.condition(kind, "demo", "Ready")["message"].count("no pool") == 1
