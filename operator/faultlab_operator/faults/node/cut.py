@@ -7,10 +7,11 @@ since silence proves nothing about the others.
 
 import asyncio
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from faultlab_chaos.contract.wire import AnyInjection, InjectionState, NodeInjection
 from faultlab_kube.objects import get_status
+from faultlab_operator.common.handshake import is_answering
 from faultlab_operator.core.nodes import is_not_ready
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope
 from faultlab_operator.faults.errors import Refusal
@@ -19,8 +20,6 @@ from faultlab_operator.faults.pods import PodLocation
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
-
-PROBE_TIMEOUT_S: Final = 0.5
 
 
 def build_injections(fault: NodeFault, _pods: Mapping[str, PodLocation]) -> dict[str, AnyInjection]:
@@ -147,16 +146,3 @@ async def _list_answering(addresses: list[str], port: int) -> list[str]:
     """Returns the addresses that accept or refuse a connection to the port."""
     answers = await asyncio.gather(*(is_answering(address, port) for address in addresses))
     return [address for address, answered in zip(addresses, answers, strict=True) if answered]
-
-
-async def is_answering(address: str, port: int) -> bool:
-    """Returns whether a TCP handshake gets any reply in time. A closed port replies too."""
-    try:
-        async with asyncio.timeout(PROBE_TIMEOUT_S):
-            _, writer = await asyncio.open_connection(address, port)
-    except ConnectionRefusedError:
-        return True
-    except OSError:
-        return False
-    writer.close()
-    return True

@@ -1,8 +1,10 @@
 """Reconciles a LockComparison: servers and guard first, then the clients, then the status."""
 
+import asyncio
 from typing import Final
 
-from faultlab_kube.objects import has_ended
+from faultlab.contract.ports import ADMIN_PORT
+from faultlab_kube.objects import get_status, has_ended
 from faultlab_operator.children.apply import follow_pods
 from faultlab_operator.children.common import Object, compute_digest
 from faultlab_operator.children.load_token import derive_token
@@ -16,6 +18,7 @@ from faultlab_operator.children.reconciler import (
 from faultlab_operator.children.roller import roll_out
 from faultlab_operator.children.standing_pod import delete_if_node_lost, delete_if_obsolete, keep_pod
 from faultlab_operator.children.status_types import ConditionValue
+from faultlab_operator.common.handshake import is_answering
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key, cache
 from faultlab_operator.errors import Blocked
@@ -50,6 +53,8 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
     def __init__(self, services: Services) -> None:
         super().__init__(services, LockComparison)
         self._events = LockEventPublisher(services)
+        self._unanswered: dict[Key, set[str]] = {}
+        """The pods that missed the last pass's handshake."""
 
     def _list_prerequisites(self, comparison: LockComparison) -> Prerequisites:
         """Returns the names of the comparison's StatefulSets, which nobody else may be using."""
@@ -61,6 +66,7 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         """Drops all that is kept for a comparison, and stops following its dashboard and events."""
         self._services.loads.forget(key.namespace, make_hub_name(get_dashboard_pod_name(key.name)))
         self._events.forget(key)
+        self._unanswered.pop(key, None)
         super()._forget(key)
 
     async def _converge(self, key: Key, comparison: LockComparison) -> float:
@@ -171,13 +177,34 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
     ) -> float:
         """Writes the status, posts Events for new violations, and returns the requeue delay."""
         services = self._services
-        ready = {name: is_pod_ready(pod) for name, pod in pods.items()}
+        silent = await self._find_silent_pods(key, pods)
+        ready = {name: is_pod_ready(pod) and name not in silent for name, pod in pods.items()}
         views = services.members.get_views(key)
         blocker = blocker or _describe_ended_clients(comparison, pods)
         status = build_comparison_status(comparison, ready, views, blocker, services.clock.now())
         await self._store_status(key, comparison, status, describe_needs(comparison, ready))
         await self._events.post(key, comparison.metadata.uid)
         return POLL_INTERVAL_S if has_condition(status.conditions, "Ready") else NOT_READY_REQUEUE_S
+
+    async def _find_silent_pods(self, key: Key, pods: Pods) -> set[str]:
+        """Returns the Ready pods that have missed two handshakes in a row.
+
+        The pods of a lost node stay Ready for most of a minute. The servers have nothing at this port, so
+        their kernel answers and they notice nothing. A cluster of one node cannot lose it.
+        """
+        if len(self._services.cache.list("Node")) <= 1:
+            return set()
+        addresses = {
+            name: address
+            for name, pod in pods.items()
+            if pod and is_pod_ready(pod) and (address := get_status(pod).get("podIP"))
+        }
+        answers = await asyncio.gather(*(is_answering(address, ADMIN_PORT) for address in addresses.values()))
+        before = self._unanswered.get(key, set())
+        self._unanswered[key] = {
+            name for name, answered in zip(addresses, answers, strict=True) if not answered
+        }
+        return before & self._unanswered[key]
 
     def _follow(self, key: Key, comparison: LockComparison, pods: Pods) -> None:
         """Makes the hub follow the guard and the client pods. Only their clients talk to the servers."""

@@ -41,8 +41,8 @@ def build_comparison_status(
 ) -> LockComparisonStatus:
     """Builds the comparison's status.
 
-    `pods` says for every member whether its pod is Ready. `blocker` is the Ready condition if waiting for the
-    pods would not help.
+    `pods` says for every member whether it is ready. `blocker` is the Ready condition if waiting for the pods
+    would not help.
     """
     missing = [name for name, ready in pods.items() if not ready]
     condition: ConditionValue
@@ -87,7 +87,7 @@ def build_comparison_status(
 def describe_needs(comparison: LockComparison, pods: Mapping[str, bool]) -> Needs:
     """Returns what the locks need: a majority of each one's servers. The guard and clients only use them.
 
-    `pods` says for every member whether its pod is Ready, because only their clients talk to the servers.
+    `pods` says for every member whether it is ready.
     """
     quorums = [
         require_majority(f"{backend.name} servers", list_server_names(comparison.metadata.name, backend))

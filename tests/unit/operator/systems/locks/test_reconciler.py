@@ -9,6 +9,7 @@ import pytest
 from faultlab.contract.load import TOKEN_DIGEST
 from faultlab_operator.children import standing_pod
 from faultlab_operator.core import Key
+from faultlab_operator.systems.locks import reconciler
 from faultlab_operator.systems.locks.children import build_client_children, build_server_children
 from faultlab_operator.systems.locks.reconciler import LockComparisonReconciler
 from faultlab_operator.systems.locks.resource import LockComparison
@@ -121,6 +122,25 @@ async def test_only_standing_clients_and_their_dashboard_leave_a_lost_node(
     await asyncio.sleep(15)  # In virtual time.
     moved = [name for name, uid in uids.items() if get_uid(lab, "Pod", name) not in (None, uid)]
     assert moved == ([HOLDER, "demo-locust-0"] if spec is STANDING else [])
+
+
+async def test_servers_whose_machine_is_silent_do_not_count_although_their_pods_are_ready(
+    lab: Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    silent: set[str] = set()
+
+    async def is_answering(address: str, _port: int) -> bool:
+        return address not in silent
+
+    monkeypatch.setattr(reconciler, "is_answering", is_answering)
+    for node in ("worker", "worker2"):
+        set_node(lab.services.cache, node)
+    await start(lab, STANDING)
+    silent.update(lab.get("Pod", f"demo-etcd-{index}")["status"]["podIP"] for index in (0, 1))
+    await until(lambda: lab.condition(KIND, "demo", "Available")["status"] == "False")
+    assert_mentions(get_ready(lab)["message"], "demo-etcd-0", "demo-etcd-1")
+    silent.clear()
+    await until(lambda: get_ready(lab)["status"] == "True")
 
 
 async def test_an_edit_replaces_only_the_clients_that_it_concerns(lab: Lab) -> None:
