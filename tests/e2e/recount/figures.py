@@ -2,6 +2,7 @@
 
 import re
 
+from .availability import served
 from .files import Call, Json, Run
 from .rules import Values, rule
 
@@ -39,21 +40,21 @@ def undisturbed(run: Run, match: re.Match[str]) -> Values:
 @rule(PERIOD + "clients completed <n> operations/s")
 def throughput(run: Run, match: re.Match[str]) -> Values:
     period = _period(match)
-    count = sum(call.outcome == "ok" and call.end in period for call in _calls(run, match))
+    count = sum(served(call) and call.end in period for call in _calls(run, match))
     yield *match.group(1, 2), round(count * 10**9 / len(period))
 
 
 @rule(PERIOD + "the median latency was <n> ms")
 def latency(run: Run, match: re.Match[str]) -> Values:
-    served = [call for call in _calls(run, match) if call.outcome == "ok"]
-    times = sorted(call.end - min(call.start, call.invoke.get("intended", call.start)) for call in served)
+    calls = filter(served, _calls(run, match))
+    times = sorted(call.end - min(call.start, call.invoke.get("intended", call.start)) for call in calls)
     yield *match.group(1, 2), f"{times[(len(times) - 1) // 2] / 10**6:,.1f}"
 
 
 @rule(PERIOD + "clients got an error or no reply for <n> of <n> operation")
 def errors(run: Run, match: re.Match[str]) -> Values:
     calls = _calls(run, match)
-    yield *match.group(1, 2), sum(call.outcome != "ok" for call in calls), len(calls)
+    yield *match.group(1, 2), sum(not served(call) for call in calls), len(calls)
 
 
 @rule(PERIOD + ".*(lag|voters).* went from <n> to <n>")
