@@ -33,6 +33,10 @@ TOKEN_DIGEST: Final = "FAULTLAB_LOAD_TOKEN_SHA256"
 REFUSAL: Final = "only the operator may call a load's pod: use port 8089 of the Service faultlab-pages\n"
 PROGRESS: Final = "FAULTLAB_LOAD_PROGRESS"
 """The environment variable with a `LoadProgress` as JSON. The operator sets it in each load's pod."""
+MASTER_HOST: Final = "FAULTLAB_LOAD_MASTER_HOST"
+"""The environment variable with the master's address. The operator sets it in each worker pod."""
+JOIN_KEY: Final = "FAULTLAB_LOAD_JOIN_KEY"
+"""The environment variable with the secret that a worker pod needs to join its master: 32 bytes, as hex."""
 FOLLOW_MEMBERS = "faultlab.dev/follow-members"
 """The annotation of a LoadTest that sets `LoadConfig.follows_members`."""
 
@@ -246,7 +250,9 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     it is also the first thing refused by a load that does not compare versions."""
     users: int = 20
     workers: int = 1
-    """Processes; the users and the rate are divided among them."""
+    """Processes in each pod. The users and the rate are divided among all processes."""
+    worker_pods: int | None = None
+    """The pods that join this one, which is then only Locust's master. None: this pod runs the users."""
     arrival: Arrival = Arrival()
     mix: Mix = Mix()
     keys: Keys = Keys()
@@ -342,6 +348,8 @@ class LoadOffer(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fiel
     """A cap on the constant rate of `arrival`, in operations per second, for slow machines."""
     begin: bool | None = None
     """Starts the shape and stop conditions of a load with `held_back`."""
+    worker_pods: int | None = None
+    """The number of worker pods, after a standing load was scaled."""
 
 
 class Blocker(msgspec.Struct, frozen=True, rename="camel"):
@@ -448,6 +456,15 @@ class MemberOutcomes(msgspec.Struct, rename="camel"):
     """Whether the load still sends operations to the member."""
 
 
+class WorkerStatus(msgspec.Struct, frozen=True, rename="camel"):
+    """One process of a worker pod, as its master sees it."""
+
+    pod: str
+    users: int
+    is_lost: bool
+    """Whether Locust's master has stopped hearing from the process."""
+
+
 class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """`GET /faultlab/status`."""
 
@@ -519,6 +536,8 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     file's own setup, and grows while it lasts. 0 from other loads."""
     members: dict[str, MemberOutcomes] = {}
     """The outcomes at each member of a store, by pod name. Empty for a service."""
+    workers: tuple[WorkerStatus, ...] = ()
+    """The processes that have joined from worker pods."""
 
     @property
     def since_setup_ns(self) -> int:

@@ -13,3 +13,6 @@ ADMIN_PORT: Final = 7002
 
 LOCUST_PORT: Final = 8089
 """The load pod's own web page."""
+
+MASTER_PORT: Final = 5557
+"""Where worker pods join Locust's master. No partition cuts them off from it."""
