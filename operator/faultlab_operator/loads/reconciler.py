@@ -4,7 +4,6 @@ import logging
 from collections.abc import Mapping
 from typing import Any, Final
 
-import msgspec
 from pydantic import ValidationError
 
 from faultlab.contract.load import FOLLOW_MEMBERS, LoadOffer, LoadProgress, LoadStatus
@@ -391,12 +390,13 @@ class LoadTestReconciler:
     async def _send_spec_changes(self, load: LoadTest, status: LoadStatus) -> None:
         """Sends changed users or arrival from the spec to a running or stopped load; only logs a failure.
 
-        Changes made on Locust's page last until then.
+        The load remembers what it was told, and applies only the fields that differ. So an edit on Locust's
+        page lasts until the spec changes that field, even if the operator restarts.
         """
         if status.told is None or status.phase not in ("running", "stopped"):
             return
         offer = LoadOffer(load.spec.users, convert_arrival(load))
-        if offer == msgspec.structs.replace(status.told, at_most=None, begin=None):
+        if not offer.find_changes(status.told):
             return
         try:
             await self._services.loads.offer(load.metadata.namespace, load.metadata.name, offer)

@@ -19,7 +19,7 @@ Beside Locust's own routes on LOCUST_PORT, a load pod serves these. `may_serve` 
 import hashlib
 import os
 from datetime import datetime
-from typing import Final, Literal
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -351,6 +351,11 @@ class LoadOffer(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fiel
     worker_pods: int | None = None
     """The number of worker pods, after a standing load was scaled."""
 
+    def find_changes(self, earlier: "LoadOffer") -> dict[str, Any]:
+        """Returns the fields that are set and differ from `earlier`, by their names in Python."""
+        fields = msgspec.structs.asdict(self).items()
+        return {name: value for name, value in fields if value not in (None, getattr(earlier, name))}
+
 
 class Blocker(msgspec.Struct, frozen=True, rename="camel"):
     """The line of the user's code that kept gevent from running the other users. Its text is not recorded,
@@ -388,7 +393,7 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
     """The line that caused a `heldUp` change, if its `by` is `file`."""
     old_rate: float | None = None
     new_rate: float | None = None
-    """Operations per second, for a `rate` by `lab` or `spec`. None for a closed loop."""
+    """Operations per second, for a `rate` by `lab`, `spec` or `page`. None for a closed loop."""
 
     @property
     def from_outside(self) -> bool:

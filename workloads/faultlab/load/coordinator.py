@@ -87,6 +87,9 @@ class Coordinator(Generic[WorkerT]):
         self._loop_watch: LoopWatch | None = None
         """Finds the stalls of a load with a Locust file, and the lines that cause them."""
         self._offer = LoadOffer(config.users, config.arrival)
+        """What the lab has asked for. Edits on the page stay out of it, or the operator would undo them."""
+        self._edited_rate: float | None = None
+        """The rate from Locust's page, until the lab asks for another arrival or cap."""
         self._users_wanted = config.users
         self._reports: dict[str, WorkerReport] = {}
         self._finishing = False
@@ -157,14 +160,19 @@ class Coordinator(Generic[WorkerT]):
             self._problem = problem
 
     @property
-    def rate(self) -> float | None:
-        """The operations per second that are due now: the requested rate, capped by `at_most`, times the
-        shape's multiplier. None if replies set the pace.
+    def base_rate(self) -> float | None:
+        """The rate that a shape multiplies: the page's, or else the lab's, capped by `at_most`. None if
+        replies set the pace.
         """
         requested = self._offer.arrival.rate if self._offer.arrival else None
         if requested is None:
             return None
-        return self._multiplier * (min(requested, self._offer.at_most) if self._offer.at_most else requested)
+        return self._edited_rate or min(requested, self._offer.at_most or requested)
+
+    @property
+    def rate(self) -> float | None:
+        """The operations per second that are due now. None if replies set the pace."""
+        return self.base_rate and self._multiplier * self.base_rate
 
     @property
     def stopped(self) -> bool:
@@ -207,35 +215,41 @@ class Coordinator(Generic[WorkerT]):
         return find_config_problem(msgspec.structs.replace(self._config, users=users or 0, arrival=arrival))
 
     def apply_offer(self, offer: LoadOffer) -> bool:
-        """Merges the lab's offer into the current one, and applies and records a new rate or user count.
+        """Applies and records the fields in which the lab's offer differs from its earlier ones.
 
-        Repeating an offer changes nothing. Returns False, without applying the offer, once the load is
-        ending.
+        So an edit on Locust's page lasts until the lab changes that same field. Returns False, without
+        applying the offer, once the load is ending.
         """
         if self._finishing or self._ended:
             return False
-        merged = LoadOffer(
-            offer.users or self._offer.users,
-            offer.arrival or self._offer.arrival,
-            offer.at_most or self._offer.at_most,
-            offer.begin or self._offer.begin,
-        )
-        if merged == self._offer:
-            return True
+        changed = offer.find_changes(self._offer)
         by = "lab" if offer.at_most else "spec"
         before = self.rate
-        self._offer = merged
-        if merged.begin and self.begun_ns is None:
+        self._offer = msgspec.structs.replace(self._offer, **changed)
+        if self._offer.begin and self.begun_ns is None:
             self.begun_ns = time.monotonic_ns()
+        if changed.keys() & {"arrival", "at_most"}:
+            self._edited_rate = None
+            self._follow_rate(before, by)
+        if "users" in changed and not self._shaped_by:
+            self.on_users_requested(changed["users"], by)
+            gevent.spawn(self._start_users, changed["users"])
+        return True
+
+    def edit_rate(self, rate: float) -> None:
+        """Applies and records a `base_rate` from Locust's page, unless the load is ending."""
+        if not (self._finishing or self._ended):
+            before = self.rate
+            self._edited_rate = rate
+            self._follow_rate(before, "page")
+
+    def _follow_rate(self, before: float | None, by: str) -> None:
+        """Records the rate and passes it to the workers, if it differs from `before`."""
         if self.rate != before:
-            verb = "changed" if by == "spec" else "reduced"
+            verb = "reduced" if by == "lab" else "changed"
             description = f"was {verb} from {_format_rate(before)} to {_format_rate(self.rate)}"
             self._change_log.record("rate", by, description, (before, self.rate))
             self._apply_rate()
-        if offer.users is not None and not self._shaped_by:
-            self.on_users_requested(offer.users, by)
-            gevent.spawn(self._start_users, offer.users)
-        return True
 
     def find_address_problem(self, current: dict[str, str | None]) -> str | None:
         """Returns why the addresses are refused, or None. A host name must be the member's own."""
