@@ -24,6 +24,7 @@ from typing import Any, Final, Literal
 import msgspec
 
 from faultlab import __version__
+from faultlab.contract.limit import FindLimit, Limit
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.timeouts import Timeouts
 from faultlab.percentiles import percentile
@@ -277,6 +278,8 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     reads: Reads = "linearizable"
     shape: Shape | None = None
     stop: Stop | None = None
+    find_limit: FindLimit | None = None
+    """Searches for the highest rate, beginning at that of `arrival`, and then ends like a stop condition."""
     held_back: bool = False
     """Whether the shape and the stop conditions count only from `LoadOffer.begin`.
 
@@ -543,6 +546,8 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """The outcomes at each member of a store, by pod name. Empty for a service."""
     workers: tuple[WorkerStatus, ...] = ()
     """The processes that have joined from worker pods."""
+    limit: Limit | None = None
+    """What the search for the highest rate has found so far; None unless one has begun."""
 
     @property
     def since_setup_ns(self) -> int:

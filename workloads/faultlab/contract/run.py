@@ -13,6 +13,7 @@ import msgspec
 
 from faultlab.contract.clocks import Stamp
 from faultlab.contract.http_calls import HttpCounts
+from faultlab.contract.limit import Limit
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus, Weight
 from faultlab.contract.pod_traffic import FaultTraffic
@@ -503,6 +504,8 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel", kw_only=True)
     """Whether the scenario's `timeout` ended the run. Only present with the doubt `notStarted`."""
     failover_at_most_ms: float | None = None
     """An upper bound of the failover. Set only if writes were too sparse for `failover_ms`."""
+    limit: Limit | msgspec.UnsetType = msgspec.UNSET
+    """The result of the load's search for the highest rate. Only present if one began."""
     format: int = RUN_FORMAT
     """Not the first field, because the command recognizes its own files by how they begin."""
 

@@ -38,6 +38,7 @@ from faultlab.history.events import Event, encode_event
 from faultlab.history.operations import NEMESIS
 from faultlab.load.change_log import CAUSE_PHRASES, ChangeLog
 from faultlab.load.drivers import addresses
+from faultlab.load.limit.meter import LimitMeter
 from faultlab.load.main import find_config_problem
 from faultlab.load.recorder import merge_history, merge_paces, merge_windows
 from faultlab.load.reports import WorkerReport, build_report, mark_failed_if_dead
@@ -106,6 +107,7 @@ class Coordinator(Generic[WorkerT]):
         """A description of the stop condition that was met; empty while there is none."""
         self._ticks = TickAggregator(config.workers)
         self._ticker: Ticker | None = None
+        self._steering = Steering(self, config, start_ns)
         self._addresses = addresses.get_first_addresses(config.members)
 
     def attach(self, environment: Environment) -> None:
@@ -119,13 +121,16 @@ class Coordinator(Generic[WorkerT]):
             self._loop_watch.start()
         if not isinstance(runner, WorkerRunner):
             gevent.spawn(self._watch)
-            if self._config.shape or self._config.stop:
-                gevent.spawn(Steering(self, self._config).run)
+            if self._config.shape or self._config.stop or self._config.find_limit:
+                gevent.spawn(self._steering.run)
         if isinstance(runner, MasterRunner):
             runner.register_message("faultlab-report", self._handle_report)
             return
         number = runner.worker_index if isinstance(runner, WorkerRunner) else 0
         self.worker = self._new_worker(max(number, 0))
+        if self._config.find_limit is not None:
+            self.worker.meter = LimitMeter(self._config.find_limit, self.worker.recorder)
+            gevent.spawn(self.worker.meter.sample_lag_forever)
         self._ticker = Ticker(self.worker.recorder, time.monotonic_ns, _now_ms)
         if isinstance(runner, WorkerRunner):
             worker = self.worker
@@ -347,6 +352,7 @@ class Coordinator(Generic[WorkerT]):
             busy=sum(report.busy for report in reports),
             times=round(self._multiplier, 3) if self._config.shape else None,
             ended=self._ended,
+            limit=self._steering.limit,
             latencies=tuple(map(sum, zip(*(report.latencies for report in reports), strict=True))),
             latency_sum_s=sum(report.latency_sum_s for report in reports),
             # Empty if any worker has written.

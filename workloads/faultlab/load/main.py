@@ -122,6 +122,8 @@ def find_config_problem(config: LoadConfig) -> str | None:
     rate = config.arrival.operations_per_second
     if config.arrival.mode == "constantRate" and (rate is None or rate <= 0):
         return "arrival: constantRate needs operationsPerSecond above 0"
+    if config.find_limit is not None and (config.arrival.rate is None or config.shape is not None):
+        return "findLimit: write the first rate as an arrival with constantRate, and leave shape out"
     if config.client is not None or config.speaks == SPEAKS:
         return plan.find_plan_problem(config.shape, config.stop) or own_client.find_config_problem(config)
     is_service_load = config.speaks in SERVICE_PROTOCOLS or config.locustfile is not None

@@ -7,6 +7,7 @@ import msgspec
 from faultlab.contract.load import LoadChange, LoadPace, LoadWindow, MemberOutcomes
 from faultlab.contract.responses import ResponseSample
 from faultlab.contract.users import UsersReport
+from faultlab.load.limit.steps import Reading
 from faultlab.load.stats.errors import ErrorTotal
 from faultlab.load.stats.ticks import Tick
 from faultlab.load.worker import BaseWorker
@@ -47,6 +48,8 @@ class WorkerReport(msgspec.Struct):
     setup_ended_ns: int | None = None
     members: dict[str, MemberOutcomes] = {}
     responses: list[ResponseSample] = []
+    reading: Reading | None = None
+    """The counters for the search for the highest rate, if the load has one."""
     pid: int = msgspec.field(default_factory=os.getpid)
 
 
@@ -75,6 +78,7 @@ def build_report(worker: BaseWorker) -> WorkerReport:
         past_start_up=recorder.past_start_up,
         setup_ended_ns=worker.setup_ended_ns,
         responses=worker.responses,
+        reading=worker.meter.read(worker.missed, worker.client_pid) if worker.meter else None,
     )
 
 

@@ -4,7 +4,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from itertools import chain
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
@@ -25,6 +25,9 @@ from faultlab.load.protocol_check import ProtocolCheck
 from faultlab.load.recorder import HistoryRecorder, history_path
 from faultlab.load.schedule import ArrivalSchedule
 from faultlab.load.workloads.contract import Invocation
+
+if TYPE_CHECKING:  # It needs gevent, which the simulation does without.
+    from faultlab.load.limit.meter import LimitMeter
 
 MAX_SLEEP_S = 0.25
 """How often a waiting client checks whether the schedule has changed."""
@@ -60,6 +63,8 @@ class BaseWorker(ABC):
         """Samples of a service's error responses. Empty until the worker has drained."""
         self.setup_ended_ns: int | None = None
         """When the first users had all begun their tasks. Only a load on a service sets it."""
+        self.meter: LimitMeter | None = None
+        """Set by the coordinator if the load searches for the highest rate."""
         self.drained = False
         """Whether no operation of this process is open, and none will begin except the final read."""
         self.unread = 0
@@ -78,6 +83,11 @@ class BaseWorker(ABC):
     def missed(self) -> int:
         """The number of scheduled operations that were given up without being started."""
         return self._schedule.missed
+
+    @property
+    def client_pid(self) -> int | None:
+        """The process that runs a user's own client for this worker, if there is one."""
+        return None
 
     def reset_rate(self, rate: float | None) -> None:
         """Sets the total rate of all workers, in operations per second; None for a closed loop."""
@@ -128,6 +138,8 @@ class BaseWorker(ABC):
         """
         generation = self._schedule.generation
         intended_ns = self._schedule.take(self._clock())
+        if self.meter:
+            self.meter.note_free(intended_ns)
         while intended_ns is not None:
             left_s = max(intended_ns - self._clock(), 0) / 1e9
             self._sleep(min(left_s, MAX_SLEEP_S))
@@ -136,6 +148,8 @@ class BaseWorker(ABC):
                 intended_ns = self._schedule.take(self._clock())
             elif left_s <= MAX_SLEEP_S:
                 break
+        if self.meter:
+            self.meter.note_start()
         return intended_ns
 
 

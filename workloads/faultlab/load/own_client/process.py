@@ -111,6 +111,11 @@ class ClientProcess:
         self._output: threading.Thread | None = None
         self._replacing = threading.Lock()
 
+    @property
+    def pid(self) -> int | None:
+        """The id of the current process; None before its start."""
+        return None if self._process is None else self._process.pid
+
     def start(self) -> None:
         """Starts the process, waits until it has imported the file, and stores the client's `methods`.
 

@@ -102,6 +102,11 @@ class OwnClientWorker(StoreWorker):
         self._process.on_assertion = self._reader.on_assertion = self._record_assertion
         threading.Thread(target=self._set_up, daemon=True).start()
 
+    @property
+    def client_pid(self) -> int | None:
+        """The process that runs the user's client for the load."""
+        return self._process.pid
+
     def leaders(self) -> dict[str, str | None] | None:
         """Returns the leader that each member last named, or None if this worker does not watch leaders."""
         return None if self._leaders is None else self._leaders.get_views()
