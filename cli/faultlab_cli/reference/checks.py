@@ -17,6 +17,7 @@ from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import AUDIT, POD_CHECKS, RECOVERED, STEADY_CHECKS
+from faultlab_operator.runs.scenario_spec import HIGHEST_RATE
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check
 
@@ -212,6 +213,8 @@ def _list_fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
         return (POD_CHECKS[name].by.healthy_bound,), ("during",)
     if name in FIGURES or name in STEADY_CHECKS:
         return ("during", "atMost or atLeast"), ("relativeTo", *endpoint)
+    if name == HIGHEST_RATE:
+        return (), ("atLeast",)
     return (), ("of",) if name in INVARIANTS else ()
 
 

@@ -11,6 +11,7 @@ from faultlab.contract.summary import Summary, Tone
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.terminal.escaping import escape_controls, escape_to_one_line
 from faultlab_operator.common.formatting import format_quantity
+from faultlab_operator.common.limit import build_limit_table
 from faultlab_operator.common.presentation import (
     MAX_TILES,
     REMEDIES_HEADING,
@@ -95,6 +96,11 @@ def _iter_verdict_lines(verdict: VerdictDocument) -> Iterator[str]:
         yield from ("", _escape(summary.why))
     yield from _iter_remedy_lines(summary)
     yield from _iter_figure_lines(summary)
+    if verdict.limit and verdict.limit.steps:
+        curve = build_limit_table(verdict.limit)
+        yield from ("", f"### {curve.title}", "")
+        for cells in (curve.heads, ("---",) * len(curve.heads), *curve.rows):
+            yield f"| {' | '.join(cells)} |"
     tested = f" Tested: {'; '.join(verdict.programs.values())}" if verdict.programs else ""
     yield from ("", _escape(f"Scenario: {verdict.scenario}.{tested}"))
     if verdict.checks:

@@ -7,6 +7,7 @@ from msgspec import UNSET
 
 from faultlab.contract.run import OperationCounts, VerdictDocument
 from faultlab.history.totals import compute_totals
+from faultlab_operator.common.limit import build_limit_table
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.judge.decision import Decision
 from faultlab_operator.judge.measurements import Measurements
@@ -61,6 +62,8 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
 
     own_tables = list(chain.from_iterable(section.tables for section in sections))
     own_tables += build_power_failure_tables(record)
+    if record.limit is not None and record.limit.steps:
+        own_tables.insert(0, build_limit_table(record.limit))
     elections = measured.elections
     times = subject.durations
     cpu = summarize_cpu_by_period(subject.steady_state)
@@ -109,6 +112,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         cpu=cpu,
         traffic=record.traffic,
         lesson=summary,
+        limit=record.limit or UNSET,
         timed_out_before_faults=timed_out_before_faults(record) if failed_to_start(record) else UNSET,
     )
 

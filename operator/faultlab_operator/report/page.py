@@ -35,6 +35,7 @@ from faultlab_operator.report.fault_charts import render_fault_charts
 from faultlab_operator.report.glossary import render_glossary
 from faultlab_operator.report.heat import render_heat_maps
 from faultlab_operator.report.inline import format_source_hash
+from faultlab_operator.report.limit import render_limit_chart
 from faultlab_operator.report.resource_usage import render_usage_charts
 from faultlab_operator.report.series import Buckets, bucket_operations, build_role_lanes
 from faultlab_operator.report.service import RequestCharts
@@ -150,6 +151,7 @@ def _draw_load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -
         "has_lost_writes": bool(run.missing_writes),
         "throughput": throughput,
         "latency": latency,
+        "limit_chart": render_limit_chart(run.record.limit),
         "fault_charts": render_fault_charts(run, time_axis),
         "connections": render_connection_charts(run, time_axis) if run.record.is_request_load else "",
     }

@@ -58,6 +58,8 @@ class TimeAxis:
     zero: str = "the clients were started"
     left: int = LEFT
     """The room for the labels beside the charts, in pixels. See `compute_left_margin`."""
+    caption: str = ""
+    """What the axis shows, if that is not time."""
 
     @property
     def x(self) -> LinearScale:
@@ -133,7 +135,7 @@ def _draw_time_axis(time_axis: TimeAxis, bottom: float) -> list[Markup]:
         elements.append(
             element("text", f"{value:g}", class_="tick", x=x, y=bottom + 18, text_anchor="middle")
         )
-    label = f"seconds since {time_axis.zero}"
+    label = time_axis.caption or f"seconds since {time_axis.zero}"
     elements.append(element("text", label, class_="unit", x=WIDTH - RIGHT, y=bottom + 31, text_anchor="end"))
     return elements
 

@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from faultlab.contract.http_calls import CallsRecord
+from faultlab.contract.limit import Limit
 from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.own_client import LOG_FILE
 from faultlab.contract.pod_traffic import FaultTraffic, Link
@@ -188,6 +189,8 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """The time spent on pulling images that did not count against the timeout."""
     aftermath: Aftermath | None = None
     """None unless the scenario expects `workResumes` or `errorsStop`, and the run got as far as settling."""
+    limit: Limit | None = None
+    """The result of the load's search for the highest rate; None unless one began."""
     format: int = RUN_FORMAT
 
     @cached_property

@@ -6,11 +6,14 @@ know. Each default is what a missing field has always meant.
 """
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 
 from faultlab.contract.load import Arrival
+
+HIGHEST_RATE: Final = "highestRate"
+"""The check of a load's `findLimit`."""
 
 _Spec = dict[str, Any]
 """A part of the spec whose fields depend on a kind, or whose presence is all that matters."""
@@ -86,12 +89,15 @@ class Load(msgspec.Struct, frozen=True, rename="camel"):
     transactions: Transactions | None = None
     shape: _Spec | None = None
     stop: _Spec | None = None
+    find_limit: _Spec | None = None
     locustfile: _Spec | None = None
     workload: str | None = None
 
     @property
     def steady_arrival(self) -> Arrival:
-        """`arrival`, without a rate if a shape varies it."""
+        """`arrival`, without a rate if a shape varies it. A search counts as a closed loop: both queue."""
+        if self.find_limit:
+            return Arrival()
         return Arrival(self.arrival.mode) if self.shape else self.arrival
 
 

@@ -25,7 +25,7 @@ from faultlab_operator.resources.base import Model, OneOf, Rule, pattern_field
 from faultlab_operator.resources.duration import ADVICE, Duration, get_cel_pattern
 from faultlab_operator.resources.quantity import Size
 from faultlab_operator.runs.aftermath import DEFAULT_WAIT_S
-from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
+from faultlab_operator.runs.scenario_spec import HIGHEST_RATE, ExpectEntry, read_expect_entry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measure
 
@@ -153,7 +153,7 @@ class Expectation(Model):
         'and "1".',
     )
     at_least: Annotated[str, Field(max_length=16)] | None = Field(
-        default=None, description="The lower bound of a figure, written like atMost."
+        default=None, description="The lower bound of a figure or of highestRate, written like atMost."
     )
     during: PeriodName | None = Field(
         default=None,
@@ -282,7 +282,8 @@ class Expectation(Model):
         ),
         Rule(
             (
-                "!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || "
+                "!(has(self.during) || has(self.relativeTo) || "
+                f"(has(self.atLeast) && !(has(self.check) && self.check == '{HIGHEST_RATE}'))) || "
                 f"{_cel_is_one_of(_OVER_PERIODS)}"
             ),
             f"during, relativeTo and atLeast belong to the checks {', '.join(_OVER_PERIODS)}: leave them out "

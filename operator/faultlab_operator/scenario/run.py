@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 
 from faultlab import __version__
+from faultlab.contract.limit import Limit
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.pod_traffic import FaultTraffic, Link
 from faultlab.contract.run import FaultRecord
@@ -129,6 +130,7 @@ class OngoingRun:
         self.history_complete = False
         self.missed = 0
         self._shaped = False
+        self._limit: Limit | None = None
         self.kubernetes_version = ""
         """The API server's version. Empty until it has been fetched."""
         self.history_refused = ""
@@ -224,6 +226,7 @@ class OngoingRun:
             self._secrets_outdated = True
         self.missed = max(self.missed, status.missed)
         self._shaped = self._shaped or bool(status.shaped_by)
+        self._limit = status.limit or self._limit
         if self.load_started_at is None and status.phase not in ("starting", "failed"):
             self.set_load_start(compute_load_start_ns(status))
 
@@ -451,7 +454,7 @@ class OngoingRun:
             scenario,
             progress,
             faults,
-            LoadInfo(self.load_started_at, self.missed, self.history_complete, self._shaped),
+            LoadInfo(self.load_started_at, self.missed, self.history_complete, self._shaped, self._limit),
             world=self._services.settings.world,
             seed=seed,
             systems=self.collector.systems,
@@ -536,6 +539,7 @@ class OngoingRun:
             self._aftermath.record = record.aftermath
             self.missed = record.missed
             self._shaped = record.load_shaped
+            self._limit = record.limit
             for hook in self.hooks:
                 hook.restore(record)
 

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Any
 
+from faultlab.contract.limit import Limit
 from faultlab.contract.run import OUTSIDE_FAULT, FaultRecord
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
@@ -33,6 +34,7 @@ class LoadInfo:
     missed: int = 0
     history_complete: bool = False
     shaped: bool = False
+    limit: Limit | None = None
 
 
 def build_run_record(
@@ -98,6 +100,7 @@ def build_run_record(
         history_complete=load.history_complete,
         missed=load.missed,
         load_shaped=load.shaped,
+        limit=load.limit,
         versions=dict(versions),
         sticky=tuple(sticky),
         workloads=workloads,

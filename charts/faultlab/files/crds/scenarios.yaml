@@ -1679,6 +1679,7 @@ spec:
                       - amplification
                       - retryAfterHonored
                       - noLeaks
+                      - highestRate
                       - noWrongResponses
                       - noFalseRejections
                       - workResumes
@@ -1798,7 +1799,7 @@ spec:
                     atLeast:
                       maxLength: 16
                       type: string
-                      description: The lower bound of a figure, written like atMost.
+                      description: The lower bound of a figure or of highestRate, written like atMost.
                     during:
                       maxLength: 16
                       type: string
@@ -1989,11 +1990,12 @@ spec:
                   - message: 'during, relativeTo and atLeast belong to the checks throughput, latencyMs,
                       errorRate, followerLag, voters, bytesPerWrite, cpuMsPerWrite, p99, availability,
                       readyEndpoints, restarts, amplification: leave them out here'
-                    rule: '!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || (has(self.check)
-                      ? self.check in [''throughput'', ''latencyMs'', ''errorRate'', ''followerLag'',
-                      ''voters'', ''bytesPerWrite'', ''cpuMsPerWrite'', ''p99'', ''availability'', ''readyEndpoints'',
-                      ''restarts'', ''amplification''] : has(self.anomaly) && self.anomaly in [''errorRateTooHigh'',
-                      ''p99TooHigh'', ''throughputTooLow'', ''availabilityTooLow'', ''amplificationTooHigh''])'
+                    rule: '!(has(self.during) || has(self.relativeTo) || (has(self.atLeast) && !(has(self.check)
+                      && self.check == ''highestRate''))) || (has(self.check) ? self.check in [''throughput'',
+                      ''latencyMs'', ''errorRate'', ''followerLag'', ''voters'', ''bytesPerWrite'', ''cpuMsPerWrite'',
+                      ''p99'', ''availability'', ''readyEndpoints'', ''restarts'', ''amplification'']
+                      : has(self.anomaly) && self.anomaly in [''errorRateTooHigh'', ''p99TooHigh'', ''throughputTooLow'',
+                      ''availabilityTooLow'', ''amplificationTooHigh''])'
                   - message: 'endpoint belongs to the checks errorRate, p99, latencyMs, throughput, availability,
                       recovered: leave it out here'
                     rule: '!has(self.endpoint) || (has(self.check) ? self.check in [''errorRate'', ''p99'',
@@ -2303,6 +2305,7 @@ spec:
                         - amplification
                         - retryAfterHonored
                         - noLeaks
+                        - highestRate
                         - noWrongResponses
                         - noFalseRejections
                         - workResumes

@@ -19,6 +19,7 @@ from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCK
 from faultlab_operator.judge.checks.consistency import MODEL_CHECKS, run_consistency_check
 from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_check
 from faultlab_operator.judge.checks.context import CheckContext, ExpectationRule
+from faultlab_operator.judge.checks.highest_rate import HIGHEST_RATE_CHECK
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS, run_level_check
 from faultlab_operator.judge.checks.outcomes import make_unknown
@@ -301,6 +302,7 @@ _DECLARED: Final = (
     *_decide_all(POD_CHECKS, ExpectationRule(check_pods, needs_whole_run=True)),
     *_decide_all(FAULT_CHECKS, ExpectationRule(run_fault_check, needs_whole_run=True)),
     NO_LEAKS.with_decider(ExpectationRule(check_leaks)),
+    HIGHEST_RATE_CHECK,
     NO_WRONG_RESPONSES,
     NO_FALSE_REJECTIONS,
     *_decide_all(AFTERMATH_CHECKS, ExpectationRule(check_aftermath)),

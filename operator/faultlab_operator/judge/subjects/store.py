@@ -95,6 +95,8 @@ class StoreSubject:
             [fault.window for fault in measured.faults],
             record.load_profile.late_ms,
         )
+        if record.limit is not None:
+            notes = ()  # A search makes answers late on purpose.
         return Description(
             narrate(
                 measured.run, measured.useful_operations, measured.durability.describe_losses(), sections
