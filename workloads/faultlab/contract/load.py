@@ -40,6 +40,8 @@ JOIN_KEY: Final = "FAULTLAB_LOAD_JOIN_KEY"
 """The environment variable with the secret that a worker pod needs to join its master: 32 bytes, as hex."""
 FOLLOW_MEMBERS = "faultlab.dev/follow-members"
 """The annotation of a LoadTest that sets `LoadConfig.follows_members`."""
+PLANNED_MIXES: Final = "faultlab.dev/planned-mixes"
+"""The annotation of a LoadTest with `LoadConfig.planned_mixes` as JSON."""
 
 
 class Arrival(msgspec.Struct, frozen=True, rename="camel"):
@@ -82,7 +84,7 @@ class Keys(msgspec.Struct, frozen=True, rename="camel"):
     exponent: float = 0.99
     """Applies to `zipfian` and `latest`."""
     hot_keys: int = 1
-    """The number of hot keys of `hotspot` and `moving`. They are adjacent, starting at the first key."""
+    """The number of hot keys of `hotspot` and `moving`. They are adjacent, starting at `first_hot_key`."""
     hot_reads: float = 0.5
     """The share of the reads that goes to the hot keys. The rest is spread over all keys, these included."""
     hot_writes: float = 0.5
@@ -97,6 +99,7 @@ class Keys(msgspec.Struct, frozen=True, rename="camel"):
     """The size to which the values of registers are padded."""
     hot_items: int | None = None
     """How many of a shop's items its customers order; None for all."""
+    first_hot_key: int = 0
 
     @property
     def in_order(self) -> bool:
@@ -318,6 +321,8 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """The Scenario's timeouts that concern the load."""
     response_bodies: bool = True
     """False keeps a Scenario's load from sampling error responses."""
+    planned_mixes: tuple[Mix, ...] = ()
+    """The mixes that the Scenario's changes will ask for. A load does not start if it would refuse one."""
 
     @property
     def longest_operation_s(self) -> float:
@@ -353,6 +358,11 @@ class LoadOffer(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fiel
     """Starts the shape and stop conditions of a load with `held_back`."""
     worker_pods: int | None = None
     """The number of worker pods, after a standing load was scaled."""
+    mix: Mix | None = None
+    keys: Keys | None = None
+    """Which keys are drawn. Their names and padding stay as they were when the load started."""
+    phase: str | None = None
+    """The Scenario's change that this offer carries out. Changes without a new one come from outside."""
 
     def find_changes(self, earlier: "LoadOffer") -> dict[str, Any]:
         """Returns the fields that are set and differ from `earlier`, by their names in Python."""
@@ -379,12 +389,14 @@ class Blocker(msgspec.Struct, frozen=True, rename="camel"):
 class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
     """A change to a running load or to its statistics."""
 
-    what: Literal["stopped", "started", "users", "rate", "statistics", "heldUp", "ended"]
-    """`heldUp`: the process stalled and offered no load. `ended`: a stop condition was met."""
-    by: Literal["page", "locust", "spec", "lab", "machine", "plan", "file"]
+    what: Literal["stopped", "started", "users", "rate", "statistics", "heldUp", "ended", "traffic", "phase"]
+    """`heldUp`: the process stalled and offered no load. `ended`: a stop condition was met. `traffic`: the
+    mix or the keys changed. `phase`: the next of the Scenario's changes of the load took effect."""
+    by: Literal["page", "locust", "spec", "lab", "machine", "plan", "file", "scenario"]
     """`page`: somebody on Locust's page. `locust`: Locust by itself. `spec`: a change of the LoadTest. `lab`:
     a scenario's warm-up, which offers less where the machine does not manage what is wanted. `plan`: the
-    load's own shape or stop conditions. `file`: the user's Locust file, as when its LoadTestShape ends."""
+    load's own shape or stop conditions. `file`: the user's Locust file, as when its LoadTestShape ends.
+    `scenario`: one of the Scenario's `changes`."""
     time_ns: int
     """On the history's clock."""
     wall_time: str
@@ -400,10 +412,10 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def from_outside(self) -> bool:
-        """Whether the change came from outside the current run: not from the lab, the machine, the plan or
-        the Locust file.
+        """Whether the change came from outside the current run: not from the lab, the machine, the plan, the
+        Locust file or the Scenario.
         """
-        return self.by not in ("lab", "machine", "plan", "file")
+        return self.by not in ("lab", "machine", "plan", "file", "scenario")
 
 
 class LoadPace(msgspec.Struct, frozen=True, rename="camel"):

@@ -28,6 +28,7 @@ CAUSE_PHRASES: Final = {
     "machine": "by its machine",
     "plan": "according to its spec",
     "file": "at the request of its locustfile",
+    "scenario": "as the scenario says",
 }
 
 _Rates = tuple[float | None, float | None]
@@ -82,7 +83,8 @@ class ChangeLog:
         """
         # A shape may go on for ever, and must leave room for what others do.
         limit = MAX_CHANGES // 2 if by == "plan" and what != "ended" else MAX_CHANGES
-        if len(self.changes) < limit:
+        # A Scenario has few phases, and its checks need the time of each.
+        if len(self.changes) < limit or what == "phase":
             self._add(what, by, f"{description} {CAUSE_PHRASES[by]}", self._clock(), rates=rates)
 
     def _add(

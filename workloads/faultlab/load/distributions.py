@@ -55,19 +55,20 @@ class HotSpot:
         """Returns a hot key's number with the probability for reads or writes, and otherwise any key's."""
         keys = self._keys
         if self._random.random() < (keys.hot_reads if reads else keys.hot_writes):
-            return (self._first_hot_key(at_s) + self._random.randrange(keys.hot_keys)) % keys.count
+            first = keys.first_hot_key + self._get_shift(at_s)
+            return (first + self._random.randrange(keys.hot_keys)) % keys.count
         return self._random.randrange(keys.count)
 
-    def _first_hot_key(self, _at_s: float) -> int:
-        """Returns the number of the first hot key."""
+    def _get_shift(self, _at_s: float) -> int:
+        """Returns how far the hot keys have moved from `first_hot_key`."""
         return 0
 
 
 class Moving(HotSpot):
     """`moving`: as `hotspot`, but other keys are hot after a while, far from those before."""
 
-    def _first_hot_key(self, at_s: float) -> int:
-        """Returns where the hot keys begin at `at_s`. The start jumps every `move_every_ms`."""
+    def _get_shift(self, at_s: float) -> int:
+        """Returns how far the hot keys have moved at `at_s`. They jump every `move_every_ms`."""
         step = int(at_s * 1000 / self._keys.move_every_ms)
         return int(step * GOLDEN_RATIO_STEP % 1 * self._keys.count)
 

@@ -106,6 +106,9 @@ def _build_parser() -> argparse.ArgumentParser:
 
 def find_config_problem(config: LoadConfig) -> str | None:
     """Returns why a well-formed configuration is unusable, or None."""
+    for mix in config.planned_mixes:
+        if problem := find_config_problem(msgspec.structs.replace(config, mix=mix, planned_mixes=())):
+            return f"one of the scenario's changes: {problem}"
     if not config.members:
         return "members is empty; name at least one"
     if config.users < 1 or config.workers < 1 or config.keys.count < 1:
@@ -138,6 +141,8 @@ def _find_keys_problem(keys: Keys) -> str | None:
     """Returns why the settings of the keys are invalid, or None if they are valid."""
     if not 1 <= keys.hot_keys <= keys.count:
         return f"hotKeys must be at least 1, and at most count, which is {keys.count}"
+    if not 0 <= keys.first_hot_key < keys.count:
+        return f"firstHotKey must be at least 0, and less than count, which is {keys.count}"
     if not (0 <= keys.hot_reads <= 1 and 0 <= keys.hot_writes <= 1):
         return "hotReads and hotWrites are shares of the operations: at least 0 and at most 1"
     if keys.move_every_ms < 1:

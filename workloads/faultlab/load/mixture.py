@@ -66,26 +66,44 @@ class WorkloadMix:
             number_last=keys.distribution == "sequential",
             numbers_from=numbers_from,
         )
-        weights: Mapping[str, int] = msgspec.structs.asdict(mix) if isinstance(mix, Mix) else mix
         self._workloads: dict[str, Workload] = {name: make(keyspace) for name, make in WORKLOADS.items()}
         # What has no weight is never drawn, so a workload at the table's end leaves old seeds as they were.
         self._workload_by_write: dict[str, Workload] = {}
         for workload in self._workloads.values():
             self._workload_by_write |= dict.fromkeys(workload.changes, workload)
-        kinds = tuple(weights) if sole else (READ, *self._workload_by_write)
+        self._mixed = list(self._workloads.values())[:1]
+        self._shares = [1]
+        self._weigh(mix)
+        self._key_settings = keys
+        self._place = (worker, workers)
+        self._keys = DISTRIBUTIONS[keys.distribution](keys, self._random, *self._place)
+        self._on_lists = ListTransactions(keyspace, transactions, self._random) if transactions else None
+        self._sole: SoleWorkload | None = sole(keyspace, self._random) if sole else self._on_lists
+        self.has_unbounded_keys = keys.distribution == "sequential" or transactions is not None
+        """Whether only the history knows which keys were written, so that `list_final_reads` is of no use."""
+
+    def change(self, mix: Mix, keys: Keys) -> None:
+        """Draws by this mix and distribution from now on.
+
+        The keyspace and the workloads stay. So values stay unique, and a key keeps its name and its type.
+        """
+        self._weigh(mix)
+        if keys != self._key_settings:
+            self._key_settings = keys
+            self._keys = DISTRIBUTIONS[keys.distribution](keys, self._random, *self._place)
+        self.has_unbounded_keys = True
+
+    def _weigh(self, mix: Mix | Mapping[str, int]) -> None:
+        """Sets the weights of the operations. A mix without writes goes on reading what was read before."""
+        weights: Mapping[str, int] = msgspec.structs.asdict(mix) if isinstance(mix, Mix) else mix
+        kinds = (READ, *self._workload_by_write) if isinstance(mix, Mix) else tuple(weights)
         self._choose = make_chooser(self._random, kinds, list(accumulate(weights[f] for f in kinds)))
         shares: dict[str, int] = {}
         for name, workload in self._workloads.items():
             shares[name] = sum(weights.get(f, 0) for f in workload.changes)
-        self._mixed = [self._workloads[name] for name, share in shares.items() if share]
-        self._shares = [share for share in shares.values() if share]
-        if not self._mixed:
-            self._mixed = list(self._workloads.values())[:1]
-        self._keys = DISTRIBUTIONS[keys.distribution](keys, self._random, worker, workers)
-        self._on_lists = ListTransactions(keyspace, transactions, self._random) if transactions else None
-        self._sole: SoleWorkload | None = sole(keyspace, self._random) if sole else self._on_lists
-        self.has_unbounded_keys = keys.distribution == "sequential" or transactions is not None
-        """Whether most keys may never be created. `list_final_reads` would then read them in vain."""
+        if any(shares.values()):
+            self._mixed = [self._workloads[name] for name, share in shares.items() if share]
+            self._shares = [share for share in shares.values() if share]
 
     @property
     def saw_long_fork(self) -> bool:
