@@ -6,7 +6,9 @@
  * the lab's pages forbid framing. It is built here, and its addresses are relative to Locust's page.
  */
 
+import { watchForm } from "./locust-form.ts";
 import { followLoads } from "./locust-next.ts";
+import { el } from "./ui/dom.ts";
 
 const TITLE = "Faults";
 const PAGE = `<!doctype html><html lang="en"><head><meta charset="utf-8"><title>${TITLE}</title>
@@ -19,6 +21,8 @@ frame.srcdoc = PAGE;
 Object.assign(frame.style, { width: "100%", border: "0" });
 const notice = document.createElement("p");
 Object.assign(notice.style, { display: "flex", flexWrap: "wrap", justifyContent: "end", gap: "0 16px", margin: "0", padding: "4px 24px", fontSize: "14px" });
+const { load_name: loadName } = (window as { templateArgs?: { load_name?: string } }).templateArgs ?? {};
+const heading = el("strong", { title: loadName, style: "margin: 0 auto 0 16px; padding-right: 16px; min-width: 0; font-size: 20px; overflow-wrap: anywhere" }, loadName ?? "");
 
 /** Returns whether Locust's page is dark. Locust has its own switch for that. */
 function isDark(): boolean {
@@ -27,6 +31,7 @@ function isDark(): boolean {
 }
 
 function updateFrame(): void {
+  if (!heading.isConnected) document.querySelector("header a")?.after(heading);
   const tab = document.querySelector("[role=tab][aria-selected=true]");
   // Locust's row of tabs. What the chosen tab shows follows it.
   const row = tab?.closest(".MuiContainer-root > *");
@@ -43,3 +48,4 @@ new MutationObserver(updateFrame).observe(document.body, {
 updateFrame();
 document.body.prepend(notice);
 void followLoads(notice);
+watchForm();

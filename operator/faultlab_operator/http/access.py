@@ -58,7 +58,7 @@ OPEN_ROUTES: Final = frozenset(
 """The routes of both ports that need no token. HEAD counts as GET."""
 OPEN_LOCUST_PATHS: Final = re.compile(
     r"|(assets|faultlab/page)/[\w-][\w.-]*|faultlab/(status|timeline)|tasks|logs|worker-count"
-    r"|exceptions(/csv)?|stats/(requests|report|(requests|failures)/csv)"
+    r"|exceptions(/csv)?|stats/(requests|report|(requests|requests_full_history|failures)/csv)"
 )
 """The values of `{rest}` that watching a load takes. Some of Locust's other paths change the load by GET."""
 OPEN_KINDS: Final = SYSTEMS.keys() - {EXTERNAL_SYSTEM_KIND}

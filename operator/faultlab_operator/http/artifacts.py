@@ -35,7 +35,7 @@ _CONTENT_TYPES: Final = {
 }
 REPORT_POLICY: Final = (
     f"{DENY_ALL_POLICY}; script-src 'unsafe-inline'; style-src 'unsafe-inline'; "
-    "img-src data:; sandbox allow-scripts"
+    "img-src data:; sandbox allow-scripts allow-downloads"
 )
 """The content security policy of a report, which inlines its script and style.
 

@@ -229,6 +229,7 @@ export interface Slice {
   info?: number;
   p50Ms?: number;
   p99Ms?: number;
+  missed?: number;
 }
 
 export interface LogEnds {

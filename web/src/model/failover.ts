@@ -1,9 +1,10 @@
 /** What the chart at the top of Locust's Faults tab shows: its time range, its lines and its labels. Pure. */
 
+import { TICK_MS } from "./contract.ts";
 import type { Mark, System } from "./contract.ts";
 import { affectsMember, describeFault, getShortLabels } from "./faults.ts";
 import type { PastFault } from "./faults.ts";
-import { formatCount, formatDuration, humanize } from "./format.ts";
+import { formatCount, formatDuration, formatNumber, humanize } from "./format.ts";
 import type { History } from "./history.ts";
 import { LOSSES } from "./machines.ts";
 
@@ -16,10 +17,16 @@ const MAX_WIDTH_MS = 300_000;
 const BEFORE_FAULT_MS = 10_000;
 /** Events of one kind that are this close together share a label. */
 const BURST_MS = 3000;
+/** The labels of the load's own changes. Any other reads as in "Users changed". */
+const LOAD_EVENTS: Record<string, string> = {
+  LoadStopped: "Stopped", LoadStarted: "Started", LoadEnded: "Ended", LoadHeldUp: "Load held up", LoadStatistics: "Statistics reset",
+};
 
 export interface Label {
   kind: "fault" | "leader" | "alarm" | "note";
   text: string;
+  /** The whole sentence, if `text` is short for one. */
+  detail?: string;
   fromMs: number;
   /** Only a fault has an end. */
   toMs?: number;
@@ -40,6 +47,22 @@ export function groupLoads(system?: System): Map<string, string[]> {
     if (part && (place === "clients" || place === "holder")) groups.set(part, [...(groups.get(part) ?? []), `${LOAD} ${name}`]);
   }
   return groups.size ? groups : new Map([["", [LOAD]]]);
+}
+
+/** Returns the load's mean offered rate in each of these consecutive seconds; null while it had no constant rate or did not run. */
+export function computeOffered(history: History, seconds: readonly number[]): (number | null)[] {
+  const [fromMs = 0] = seconds;
+  const changes = [...history.getChangesBetween(fromMs, Infinity)].filter((change) => change.type === "load");
+  let load = history.getStateAt(fromMs).loads.get(LOAD);
+  let next = 0;
+  return seconds.map((startMs) => {
+    const rates: number[] = [];
+    for (let ms = startMs + TICK_MS; ms <= startMs + SECOND_MS; ms += TICK_MS) {
+      while ((changes[next]?.atMs ?? Infinity) <= ms) load = changes[next++];
+      if (load?.phase === "running" && load.offeredPerSecond) rates.push(load.offeredPerSecond);
+    }
+    return rates.length ? rates.reduce((sum, rate) => sum + rate) / rates.length : null;
+  });
 }
 
 /** Returns the labels of the faults and notable events between two times, in the order of time. */
@@ -86,7 +109,7 @@ function describeEffect(fault: PastFault, history: History, system?: System): st
 const getTopic = ({ event, facts }: Mark): string => `${event} ${facts?.lock} ${facts?.accepted} ${facts?.node} ${facts?.loss}`;
 
 /** Returns the label of marks with one topic, or undefined if the chart leaves them out. */
-function describeBurst(burst: [Mark, ...Mark[]], system?: System): Pick<Label, "kind" | "text"> | undefined {
+function describeBurst(burst: [Mark, ...Mark[]], system?: System): Pick<Label, "kind" | "text" | "detail"> | undefined {
   const [{ event, facts, message, of, weight }] = burst;
   const members = [...new Set(burst.map((mark) => mark.member))];
   const times = burst.length > 1 ? ` (${burst.length} times)` : "";
@@ -104,5 +127,8 @@ function describeBurst(burst: [Mark, ...Mark[]], system?: System): Pick<Label, "
   if (event === "NodeBack") return { kind: "note", text: `Machine ${facts?.node} is back` };
   if (weight === "alarm") return { kind: "alarm", text: message };
   if (event === "CureApplied") return { kind: "note", text: `The mitigator acts${facts?.cure ? `: ${facts.cure}` : ""}` };
-  return of === LOAD ? { kind: "note", text: message } : undefined;
+  if (of !== LOAD) return undefined;
+  const rates = burst.flatMap((mark) => (typeof mark.facts?.newRate === "number" ? formatNumber(mark.facts.newRate) : []));
+  const text = rates.length ? `Rate ${rates.at(-1)}/s` : (LOAD_EVENTS[event] ?? `${event.replace("Load", "")} changed`);
+  return { kind: "note", text, detail: burst.map((mark) => mark.message).join("\n") };
 }

@@ -29,6 +29,7 @@ export interface Rates {
   ok: number[];
   fail: number[];
   info: number[];
+  missed: number[];
   p50: (number | null)[];
   p99: (number | null)[];
 }
@@ -127,7 +128,7 @@ export class History {
     const makeZeros = (): number[] => new Array<number>(count).fill(0);
     const makeGaps = (): (number | null)[] => new Array<number | null>(count).fill(null);
     const at = Array.from({ length: count }, (_, index) => (first + index) * stepMs);
-    const rates: Rates = { at, ok: makeZeros(), fail: makeZeros(), info: makeZeros(), p50: makeGaps(), p99: makeGaps() };
+    const rates: Rates = { at, ok: makeZeros(), fail: makeZeros(), info: makeZeros(), missed: makeZeros(), p50: makeGaps(), p99: makeGaps() };
     for (const load of loads) {
       const stored = this.#slices.get(load);
       if (!stored) continue;
@@ -136,7 +137,7 @@ export class History {
         const point = Math.floor(((stored.at[i] as number) - 1) / stepMs) - first;
         if (point >= count) break;
         const slice = stored.slices[i] as Slice;
-        for (const name of ["ok", "fail", "info"] as const) {
+        for (const name of ["ok", "fail", "info", "missed"] as const) {
           (rates[name][point] as number) += ((slice[name] ?? 0) * 1000) / stepMs;
         }
         if (slice.p50Ms !== undefined) rates.p50[point] = Math.max(rates.p50[point] ?? 0, slice.p50Ms);

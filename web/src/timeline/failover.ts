@@ -2,7 +2,7 @@
 
 import { Chart } from "./charts.ts";
 import type { Band } from "./charts.ts";
-import { chooseRange, groupLoads, listLabels, SECOND_MS } from "../model/failover.ts";
+import { chooseRange, computeOffered, groupLoads, listLabels, SECOND_MS } from "../model/failover.ts";
 import type { Label } from "../model/failover.ts";
 import { formatTime } from "../model/format.ts";
 import type { History } from "../model/history.ts";
@@ -14,6 +14,10 @@ import { el, getRemPx, renderIfChanged, setText } from "../ui/dom.ts";
 import { measureText } from "../ui/text.ts";
 
 const LOCK_COLOURS = ["accent", "candidate", "ok", "info", "ink"] as const;
+const SCHEDULE_LINES = [
+  { colour: "candidate", thickness: 2, text: "missed: no user was free" },
+  { colour: "ink", thickness: -1.5, text: "offered" },
+] as const;
 /** Labels beyond these rows keep their line, and have their text as a tooltip. */
 const MAX_ROWS = 6;
 const ROW_REM = 1.5;
@@ -40,28 +44,32 @@ export class FailoverChart {
     setText(this.#heading, `Operations per second${system ? ` on ${system.kind} ${system.name}` : ""}`);
     const lost = drawLostMachines(groupByMachine(system?.members ?? [], findActiveFaults(history.latest)));
     renderIfChanged(this.#lostMachines, lost.map((item) => item.textContent).join(), () => lost);
-    renderIfChanged(this.#plot, [...groups.keys()].join(), () => [this.#createChart([...groups.keys()])]);
     const [fromMs, toMs] = chooseRange(history, firstMs, endMs);
     const [firstSecond, lastSecond] = [Math.ceil(fromMs / SECOND_MS), Math.floor(endMs / SECOND_MS) - 1];
     const rates = [...groups.values()].map((loads) => history.computeRates(firstSecond * SECOND_MS, lastSecond * SECOND_MS, SECOND_MS, loads));
     const lines = rates.flatMap(({ ok, fail, info }) => [ok, fail.map((failed, point) => failed + (info[point] ?? 0))]);
+    const offered = computeOffered(history, rates[0]?.at ?? []);
+    const hasRate = offered.some((rate) => rate !== null);
+    const schedule = hasRate ? [rates[0]?.missed ?? [], offered] : [];
+    renderIfChanged(this.#plot, [...groups.keys(), hasRate].join(), () => [this.#createChart([...groups.keys()], hasRate)]);
     const labels = listLabels(history, system, fromMs, endMs).slice(-MAX_LABELS);
     const bands = labels.flatMap((label): Band[] => (label.toMs === undefined ? [] : [[label.fromMs, label.toMs]]));
     const [remPx, width] = [getRemPx(), this.#plot.clientWidth];
     const frame = { width, height: Math.round(remPx * 18), gutter: Math.round(remPx * 3.5), size: Math.round(remPx * 0.85) };
-    this.#chart?.draw([rates[0]?.at.map((ms) => ms + SECOND_MS / 2) ?? [], ...lines], fromMs, toMs, bands, frame);
+    this.#chart?.draw([rates[0]?.at.map((ms) => ms + SECOND_MS / 2) ?? [], ...lines, ...schedule], fromMs, toMs, bands, frame);
     this.#drawLabels(labels, (ms) => frame.gutter + (Math.max(0, ms - fromMs) * (width - frame.gutter)) / (toMs - fromMs), width, remPx);
   }
 
-  /** Creates the chart and its legend, with a line of successes and a line of failures for each name. Returns the chart's element. */
-  #createChart(names: readonly string[]): HTMLElement {
-    const lines = names.flatMap((name, index) => {
+  /** Creates the chart and its legend, with a line of successes and a line of failures for each name, and those of a constant rate. Returns the chart's element. */
+  #createChart(names: readonly string[], hasRate: boolean): HTMLElement {
+    const outcomes = names.flatMap((name, index) => {
       const colour = name ? LOCK_COLOURS[index % LOCK_COLOURS.length] : undefined;
       return [
         { colour: colour ?? "ok", thickness: 3, text: `${name} successful` },
         { colour: colour ?? "fail", thickness: -2, text: `${name} failed or timed out` },
       ] as const;
     });
+    const lines = [...outcomes, ...(hasRate ? SCHEDULE_LINES : [])];
     this.#legend.replaceChildren(...lines.map(({ colour, thickness, text }) => {
       const key = el("span", { class: thickness < 0 ? "key dashed" : "key" }, text.trim());
       key.style.setProperty("--tone", `var(--${colour})`);
@@ -74,12 +82,12 @@ export class FailoverChart {
   /** Puts each label into the first row that has room for it. Its line runs from there down through the chart. */
   #drawLabels(labels: readonly Label[], toX: (ms: number) => number, width: number, remPx: number): void {
     const rowEnds = [0, 0];
-    this.#labels.replaceChildren(...labels.map(({ kind, text, fromMs, toMs = fromMs }) => {
+    this.#labels.replaceChildren(...labels.map(({ kind, text, detail = text, fromMs, toMs = fromMs }) => {
       const [x, textWidth] = [toX(fromMs), measureText(text, remPx * 0.9, 600) + remPx];
       const left = Math.max(0, Math.min(x, width - textWidth));
       const freeRow = rowEnds.findIndex((end) => end <= left);
       const row = freeRow < 0 ? rowEnds.length : freeRow;
-      const item = el("li", { class: kind, title: text });
+      const item = el("li", { class: kind, title: detail });
       Object.assign(item.style, { left: `${x}px`, width: `${toX(toMs) - x}px`, top: `${Math.min(row, MAX_ROWS) * ROW_REM}rem` });
       if (row < MAX_ROWS) {
         rowEnds[row] = Math.max(left + textWidth, toX(toMs));

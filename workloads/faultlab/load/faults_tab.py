@@ -5,6 +5,7 @@ way, and a script (`web/src/locust-tab.ts`) puts the lab's page into it. The pag
 Locust's own rates are averages of ten seconds, which hide a failover.
 """
 
+import html
 import secrets
 from collections.abc import Sequence
 from importlib import resources
@@ -19,14 +20,17 @@ from locust.web import WebUI
 from faultlab.contract.load import REFUSAL, LoadChange, LoadPhase, may_serve
 from faultlab.contract.load_timeline import LOAD_ID, MAX_LAB_UPDATE_BYTES, ErrorCount, LabUpdate
 from faultlab.contract.web_ui import TICK_MS, Load
+from faultlab.load.downloads import extend_downloads
 from faultlab.load.stats.retention import trim_statistics
 from faultlab.load.stats.ticks import Tick
 from faultlab.load.stats.timeline import Timeline
 
 TAB: Final = {"title": "Faults", "key": "faults"}
 SCRIPT: Final = (
-    # The inline script runs before Locust's module, which takes the selected tab from the address.
-    b'<script>if (!location.search) history.replaceState(null, "", "?tab=faults")</script>'
+    # The inline script runs before Locust's module, which takes the selected tab from the address, and
+    # links to the full history only if it thinks that it writes one.
+    b'<script>if (!location.search) history.replaceState(null, "", "?tab=faults");'
+    b"if (window.templateArgs) templateArgs.stats_history_enabled = true</script>"
     b'<script type="module" src="./faultlab/page/tab.js"></script>'
 )
 TRIM_INTERVAL_S: Final = 30
@@ -68,13 +72,16 @@ class LoadView(Protocol):
 
 
 class FaultsTab:
-    """Adds the tab and its routes to Locust's page, guards the page, and keeps its statistics bounded."""
+    """Adds the tab and its routes to Locust's page, names and guards the page, and bounds its statistics."""
 
-    def __init__(self, coordinator: LoadView, web_ui: WebUI) -> None:
+    def __init__(self, coordinator: LoadView, web_ui: WebUI, name: str) -> None:
         self._coordinator = coordinator
+        self._title = f"<title>{html.escape(name)} · Locust</title>".encode()
+        web_ui.template_args["load_name"] = name
         self._timeline = Timeline(secrets.token_hex(4))
         web_ui.template_args["extended_tabs"] = [*web_ui.template_args.get("extended_tabs", ()), TAB]
         self._add_routes(web_ui.app)
+        extend_downloads(web_ui.app, web_ui.environment)
         gevent.spawn(self._update_timeline)
         # Locust's default of 5 s leaves the report of a short run with four points.
         locust.stats.HISTORY_STATS_INTERVAL_SEC = 1
@@ -94,7 +101,7 @@ class FaultsTab:
         while True:
             gevent.sleep(TICK_MS / 1000)
             for tick in coordinator.ticks():
-                if tick.members:
+                if tick.members or tick.missed:
                     self._timeline.add_tick(tick)
             rate = coordinator.rate
             load = Load(
@@ -121,13 +128,14 @@ class FaultsTab:
 
         @app.after_request
         def add_script(response: Response) -> Response:
-            """Injects the script that fills the tab."""
+            """Injects the script that fills the tab, and the load's name as the title."""
             if (
                 request.path.endswith("/")
                 and response.mimetype == "text/html"
                 and response.status_code == 200
             ):
-                response.set_data(response.get_data().replace(b"</body>", SCRIPT + b"</body>", 1))
+                page = response.get_data().replace(b"<title>Locust</title>", self._title, 1)
+                response.set_data(page.replace(b"</body>", SCRIPT + b"</body>", 1))
             return response
 
         @app.get("/faultlab/page/<name>")

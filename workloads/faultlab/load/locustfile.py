@@ -123,7 +123,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
     if CONFIG.client is not None:
         keep_log(Path(CONFIG.data_dir), environment.web_ui)
     coordinator.attach(environment)
-    add_routes(coordinator, environment)
+    add_routes(coordinator, CONFIG, environment)
 
 
 @events.quitting.add_listener

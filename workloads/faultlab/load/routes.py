@@ -11,9 +11,9 @@ import msgspec
 from flask import Flask, Response, request
 from locust.env import Environment
 
-from faultlab.contract.load import PROGRESS, LoadOffer
-from faultlab.contract.spreadsheets import neutralize_formulas
+from faultlab.contract.load import PROGRESS, LoadConfig, LoadOffer
 from faultlab.load.coordinator import Coordinator
+from faultlab.load.edit_form import extend_edit_form
 from faultlab.load.faults_tab import FaultsTab
 from faultlab.load.service.responses import merge_samples
 
@@ -36,30 +36,17 @@ def _report_termination(app: Flask, environment: Environment) -> None:
     app.before_request(lambda: Response("the load is terminating\n", status=503) if is_quitting else None)
 
 
-def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
+def add_routes(coordinator: Coordinator[Any], config: LoadConfig, environment: Environment) -> None:
     """Adds the Faults tab and the lab's routes to Locust's page. Does nothing in a process without a page."""
     if environment.web_ui is None:
         return
-    FaultsTab(coordinator, environment.web_ui)
+    FaultsTab(coordinator, environment.web_ui, config.name)
     app: Flask = environment.web_ui.app
     if PROGRESS in os.environ:
         _report_termination(app, environment)
     environment.events.test_stopping.add_listener(lambda **_: coordinator.on_stopping())
     environment.events.reset_stats.add_listener(lambda **_: coordinator.on_statistics_reset())
-
-    @app.after_request
-    def record_user_count(response: Response) -> Response:
-        """Records the requested user count, for which Locust has no event."""
-        if request.path.endswith("/swarm") and (response.get_json(silent=True) or {}).get("success"):
-            coordinator.on_users_requested(int(request.form["user_count"]), "page")
-        return response
-
-    @app.after_request
-    def escape_formulas(response: Response) -> Response:
-        """Escapes spreadsheet formulas in the tables under Download Data. A streamed file is left alone."""
-        if response.mimetype == "text/csv" and not response.is_streamed:
-            response.set_data(neutralize_formulas(response.get_data()))
-        return response
+    extend_edit_form(coordinator, config, environment, app)
 
     @app.get("/faultlab/status")
     def status() -> Response:

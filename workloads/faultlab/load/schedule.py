@@ -80,20 +80,31 @@ class ArrivalSchedule:
         """
         if self._interval_ns is None:
             return None
-        while self._overdue:
-            intended = self._overdue.popleft()
-            if intended >= now_ns - MISSED_AFTER_NS:
-                return intended
-            self.missed += 1
+        self.give_up_overdue(now_ns)
+        if self._overdue:
+            return self._overdue.popleft()
         if self._start_ns is None:
             self._start_ns = now_ns
-        overdue = int((now_ns - MISSED_AFTER_NS - self._start_ns) / self._interval_ns)
-        if overdue > self._next:
-            self.missed += overdue - self._next
-            self._next = overdue
         intended = self._start_ns + int(self._next * self._interval_ns)
         self._next += 1
         return intended
+
+    def give_up_overdue(self, now_ns: int) -> None:
+        """Skips the times that are more than `MISSED_AFTER_NS` overdue, and counts them in `missed`."""
+        while self._overdue and self._overdue[0] < now_ns - MISSED_AFTER_NS:
+            self._overdue.popleft()
+            self.missed += 1
+        if self._interval_ns is not None and self._start_ns is not None:
+            overdue = int((now_ns - MISSED_AFTER_NS - self._start_ns) / self._interval_ns)
+            if overdue > self._next:
+                self.missed += overdue - self._next
+                self._next = overdue
+
+    def pause(self) -> None:
+        """Lets nothing be due, and so nothing be missed, until the next call of `take`."""
+        self._start_ns = None
+        self._next = 0
+        self._overdue.clear()
 
     def _interval_ns_at(self, rate: float | None) -> float | None:
         """Returns the time between one worker's starts at the whole load's rate, or None without a rate."""

@@ -373,6 +373,8 @@ class Slice(Document, frozen=True):
     p99_ms: float | None = None
     """The 99th percentile of successful operations. Live they are those of the last second, in a replay of
     this tick alone."""
+    missed: int = 0
+    """Scheduled operations that no user was free to start. Only a load's own Faults tab has them."""
 
 
 class LogEnds(Document, frozen=True):

@@ -151,7 +151,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
     if CONFIG.locustfile is not None and not environment.parsed_options.headless:
         ENDING.attach(environment, lambda: coordinator.phase == "finishing")
         USER_CLASSES.attach(environment)
-    add_routes(coordinator, environment)
+    add_routes(coordinator, CONFIG, environment)
     if environment.web_ui is not None:
         mask_pages(environment.web_ui.app)
 

@@ -31,17 +31,26 @@ class Tick(msgspec.Struct):
     p50_ms: float | None = None
     p99_ms: float | None = None
     """The latency of ok operations; the worst one across workers."""
+    missed: int = 0
+    """The scheduled operations that were given up."""
 
 
 class Ticker:
     """Produces one worker's ticks.
 
-    `clock` is its recorder's, in nanoseconds; `wall_ms` returns milliseconds since 1970.
+    `clock` is its recorder's, in nanoseconds; `wall_ms` returns milliseconds since 1970; `count_missed`
+    returns the worker's missed operations so far.
     """
 
     def __init__(
-        self, recorder: HistoryRecorder, clock: Callable[[], int], wall_ms: Callable[[], int]
+        self,
+        recorder: HistoryRecorder,
+        clock: Callable[[], int],
+        wall_ms: Callable[[], int],
+        count_missed: Callable[[], int] = lambda: 0,
     ) -> None:
+        self._count_missed = count_missed
+        self._reported_missed = 0
         self._recorder = recorder
         self._clock = clock
         self._wall_ms = wall_ms
@@ -55,12 +64,16 @@ class Ticker:
         now_ns = self._clock()
         last_ms = _last_tick_end(now_ms)
         self._reported_ms = max(self._reported_ms, last_ms - MAX_TICKS_AT_ONCE * TICK_MS)
+        missed = self._count_missed()
         ticks: list[Tick] = []
         while self._reported_ms < last_ms:
+            # Missed operations have no record, so each tick gets its share of the time since the last one.
+            share = round((missed - self._reported_missed) * TICK_MS / (now_ms - self._reported_ms))
+            self._reported_missed += share
             end_ns = now_ns - (now_ms - self._reported_ms - TICK_MS) * NS_PER_MS
             self._reported_ms += TICK_MS
             done = self._recorder.list_completed_between(end_ns - TICK_MS * NS_PER_MS, end_ns)
-            ticks.append(build_tick(self._reported_ms, done))
+            ticks.append(msgspec.structs.replace(build_tick(self._reported_ms, done), missed=share))
         return ticks
 
 
@@ -121,6 +134,7 @@ def _sum_ticks(ticks: list[Tick]) -> Tick:
         members,
         max((tick.p50_ms for tick in ticks if tick.p50_ms is not None), default=None),
         max((tick.p99_ms for tick in ticks if tick.p99_ms is not None), default=None),
+        sum(tick.missed for tick in ticks),
     )
 
 

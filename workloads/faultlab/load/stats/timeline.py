@@ -62,7 +62,7 @@ class Timeline:
             ok = ok + member_ok
             fail = fail + member_fail
             info = info + member_info
-        loads = {LOAD_ID: Slice(ok, fail, info, tick.p50_ms, tick.p99_ms)}
+        loads = {LOAD_ID: Slice(ok, fail, info, tick.p50_ms, tick.p99_ms, tick.missed)}
         for member, counts in tick.members.items():
             loads[f"{LOAD_ID} {member}"] = Slice(*counts)
         self._add(TickChange(tick.end_ms, loads=loads))
@@ -174,4 +174,5 @@ def _state_key(change: Change) -> _Key | None:
 def _to_mark(change: LoadChange, start_ms: int) -> Mark:
     """Converts a change of the load into a mark on the timeline, at its Unix time."""
     event = f"Load{change.what[0].upper()}{change.what[1:]}"
-    return Mark(start_ms + change.time_ns // 1_000_000, event, change.message, of=LOAD_ID)
+    facts = None if change.new_rate is None else {"newRate": change.new_rate}
+    return Mark(start_ms + change.time_ns // 1_000_000, event, change.message, of=LOAD_ID, facts=facts)

@@ -27,7 +27,6 @@ from faultlab.contract.lock_reports import (
     ClientsReport,
     DashboardConfig,
 )
-from faultlab.contract.spreadsheets import neutralize_formulas
 from faultlab.load.faults_tab import FaultsTab
 from faultlab.load.main import choose_page_host
 from faultlab.load.stats.ticks import Tick
@@ -97,7 +96,7 @@ class Dashboard:
         del sys.argv[1:]  # Locust's page would read --config as its own option.
         web_ui = self._environment.create_web_ui(host, page_port, delayed_start=True)
         assert web_ui.app is not None
-        FaultsTab(self, web_ui)
+        FaultsTab(self, web_ui, self._config.comparison)
         self._add_page_routes(web_ui.app)
         # Reports have a port of their own, which the operator's proxy does not lead to.
         for port, app in ((reports_port, self._create_reports_app()), (page_port, web_ui.app)):
@@ -132,7 +131,7 @@ class Dashboard:
         )
 
     def _add_page_routes(self, app: Flask) -> None:
-        """Makes Locust's page read-only with a notice, neutralizes CSV formulas, and adds a status route."""
+        """Makes Locust's page read-only with a notice, and adds a status route."""
 
         @app.before_request
         def refuse_controls() -> tuple[Response, int] | None:
@@ -145,8 +144,6 @@ class Dashboard:
             if request.path == "/" and response.status_code == 200:
                 notice = _NOTICE.format(html.escape(self._refusal)).encode()
                 response.set_data(response.get_data().replace(b"<body>", b"<body>" + notice, 1))
-            elif response.mimetype == "text/csv":
-                response.set_data(neutralize_formulas(response.get_data()))
             return response
 
         @app.get("/faultlab/status")
