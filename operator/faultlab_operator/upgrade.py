@@ -12,13 +12,13 @@ from pydantic import ValidationError
 from faultlab import __version__
 from faultlab_kube.objects import get_status, has_ended
 from faultlab_operator.children.ownership import get_controller_uid, get_own_pod
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key, Reconciler
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import OperatorError
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.loads.standing import POD_ENDED, POD_GONE, can_restart
 from faultlab_operator.loads.status import advise_rerun

@@ -111,7 +111,7 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/managed-by: faultlab
-      app.kubernetes.io/component: load
+      app.kubernetes.io/name: load
   policyTypes: [Egress]
   egress:
     {{- toYaml $.Values.networkPolicies.loadEgress | nindent 4 }}

@@ -20,6 +20,7 @@ from faultlab.systems.raft.simulation.supervisor import Supervisor
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.faults import SimulatedFaults, find_unsupported
 from faultlab_cli.simulated.users import SimulatedLoad
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.errors import OperatorError
@@ -27,7 +28,7 @@ from faultlab_operator.faults.node.resource import NodeFault
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.loads.pod import build_load_config, get_load_pod_name
+from faultlab_operator.loads.pod import build_load_config
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.record import HISTORY_FILE, get_history_bytes, write_record

@@ -64,6 +64,10 @@ class PodProblem(NamedTuple):
     crashed_at: datetime | None = None
     """When the container last started, if it has crashed `MIN_CRASHES` times."""
 
+    def is_permanent(self, now: datetime) -> bool:
+        """Returns whether only a user's change can still fix the problem."""
+        return self.permanent_from is not None and self.permanent_from <= now
+
     @property
     def message(self) -> str:
         """The problem as `pod: reason: detail`, without the last part if there is no detail."""
@@ -158,11 +162,7 @@ def find_permanent_problems(pods: Sequence[Pod], waiting_since: datetime, now: d
     """
     pods = _filter_remaining(pods)
     problems = [find_pod_problem(pod) for pod in pods if not is_pod_ready(pod)]
-    lasting = [
-        problem
-        for problem in problems
-        if problem and problem.permanent_from and problem.permanent_from <= now
-    ]
+    lasting = [problem for problem in problems if problem and problem.is_permanent(now)]
     if lasting or not problems:
         return lasting
     # A crash proves nothing while another pod may still come up, or if it was before the wait.

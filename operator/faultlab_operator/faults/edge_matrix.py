@@ -8,7 +8,7 @@ from faultlab.contract.run import CutEdge
 from faultlab_operator.common import edges
 from faultlab_operator.resources.base import Model, StatusName
 
-MAX_PODS: Final = 320
+MAX_PODS: Final = 384
 """More than the members of a system and the pods of its loads."""
 
 

@@ -11,12 +11,12 @@ from pydantic import ValidationError
 
 from faultlab.contract.run import LiveView, RunSummary, find_leader
 from faultlab.text import format_count
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.shell import render_html_page
 from faultlab_operator.loads.dashboards import find_dashboards
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.loads.reconciler import build_page_url
 from faultlab_operator.runs.record import REPORT_FILE
 from faultlab_operator.runs.store import RunStore

@@ -1,7 +1,7 @@
 """Builds a LoadTest's ConfigMap and Pod.
 
 The kubelet never restarts the load, because only the operator knows whether it has a history to spoil or has
-been stopped. The workers are processes in the one Pod, so that they share a monotonic clock and a disk.
+been stopped. With `workerPods`, this Pod is only the master, and `worker_pods.py` makes the others from it.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -11,6 +11,7 @@ import msgspec
 
 from faultlab.contract.load import (
     FOLLOW_MEMBERS,
+    JOIN_KEY,
     PROGRESS,
     Arrival,
     Keys,
@@ -33,7 +34,7 @@ from faultlab.contract.locustfile.variables import (
     encode_requirements_request,
 )
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.ports import LOCUST_PORT
+from faultlab.contract.ports import LOCUST_PORT, MASTER_PORT
 from faultlab.contract.responses import NO_RESPONSE_BODIES
 from faultlab.contract.timeouts import TIMEOUTS, Timeouts
 from faultlab_operator.children.common import (
@@ -51,6 +52,7 @@ from faultlab_operator.children.common import (
     mount_config,
 )
 from faultlab_operator.children.scheduling import schedule_pod
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.loads.client import resolve_weights
 from faultlab_operator.loads.locustfile import DEFAULT_KEY
@@ -95,9 +97,29 @@ class SecretCopy(NamedTuple):
         return entries
 
 
-def get_load_pod_name(name: str) -> str:
-    """Returns `NAME-load`, the name of the pod of the LoadTest `name`."""
-    return f"{name}-load"
+def get_join_secret_name(load: LoadTest) -> str:
+    """Returns the name of the Secret with the load's `JOIN_KEY`. An earlier load of this name had another."""
+    return f"{load.metadata.name}-load-join-{load.metadata.uid[:8]}"
+
+
+def choose_scheduling(load: LoadTest, defaults: Scheduling) -> Scheduling:
+    """Returns the scheduling fields of the load's only pod, or of its master.
+
+    The installation's `defaults` keep a history on a safe node, so a master prefers them to the load's own
+    fields, which are for its worker pods.
+    """
+    if load.spec.worker_pods and defaults.dump_scheduling():
+        return defaults
+    return load.spec.with_defaults(defaults)
+
+
+def build_load_resources(scheduling: Scheduling, processes: int) -> Object:
+    """Returns the `resources` of a load's container, by default enough for this number of processes."""
+    return build_container_resources(
+        scheduling.resources,
+        requests={"cpu": f"{100 * processes}m", "memory": "128Mi"},
+        limits={"memory": f"{512 + 256 * processes}Mi"},
+    )
 
 
 def convert_arrival(load: LoadTest) -> Arrival:
@@ -207,6 +229,7 @@ def build_load_config(
         members=members,
         users=spec.users,
         workers=spec.workers,
+        worker_pods=spec.worker_pods,
         arrival=convert_arrival(load),
         mix=_choose_mix(load, speaks),
         keys=convert_keys(load),
@@ -295,8 +318,8 @@ def build_load_children(
 ) -> list[Object]:
     """Returns the load's ConfigMap and Pod.
 
-    The pod refers to no Secret except `secrets`, and gets `certificates`, the CA of `tls`, through its
-    ConfigMap.
+    The pod refers to no Secret except `secrets` and that of the join key, and gets `certificates`, the CA of
+    `tls`, through its ConfigMap.
     `progress` is that of the load's earlier pods. `defaults` are the installation's for loads.
     """
     name = load.metadata.name
@@ -323,15 +346,16 @@ def build_load_children(
     metadata = build_child_metadata(get_load_pod_name(name), "LoadTest", load.metadata, labels)
     # The operator is outside any mesh, so a sidecar that demands mutual TLS would lock it out. The load keeps
     # its sidecar for the calls that it makes.
+    ports = f"{LOCUST_PORT},{MASTER_PORT}" if load.spec.worker_pods else str(LOCUST_PORT)
     mesh_annotations = {
-        "traffic.sidecar.istio.io/excludeInboundPorts": str(LOCUST_PORT),
-        "config.linkerd.io/skip-inbound-ports": str(LOCUST_PORT),
+        "traffic.sidecar.istio.io/excludeInboundPorts": ports,
+        "config.linkerd.io/skip-inbound-ports": ports,
     }
     pod: Object = {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {**metadata, "annotations": mesh_annotations},
-        "spec": _build_pod_spec(load, tls, image, pulls, secrets, load.spec.with_defaults(defaults)),
+        "spec": _build_pod_spec(load, tls, image, pulls, secrets, choose_scheduling(load, defaults)),
     }
     pod["spec"]["containers"][0]["env"].append(
         {"name": PROGRESS, "value": msgspec.json.encode(progress).decode()}
@@ -371,6 +395,9 @@ def _build_pod_spec(
 ) -> Object:
     """Returns the spec of the pod that runs `faultlab-load` once, with resources for its workers."""
     env: list[Object] = [POD_NAME_VARIABLE]
+    if load.spec.worker_pods:
+        reference = {"name": get_join_secret_name(load), "key": JOIN_KEY}
+        env.append({"name": JOIN_KEY, "valueFrom": {"secretKeyRef": reference}})
     if secrets is not None and load.spec.own_code is not None:
         env += secrets.to_env()
     if (code := convert_locustfile(load, secrets.variables if secrets else ())) and code.requirements:
@@ -380,11 +407,7 @@ def _build_pod_spec(
         **build_lab_container("load", image, pulls, "faultlab-load"),
         "env": env,
         "ports": build_ports(web=LOCUST_PORT),
-        "resources": build_container_resources(
-            scheduling.resources,
-            requests={"cpu": f"{100 * load.spec.workers}m", "memory": "128Mi"},
-            limits={"memory": f"{512 + 256 * load.spec.workers}Mi"},
-        ),
+        "resources": build_load_resources(scheduling, 1 if load.spec.worker_pods else load.spec.workers),
         "readinessProbe": build_http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
     }
     files = [mount_config(f"{load.metadata.name}-load-config"), *_iter_optional_volumes(load, secrets, tls)]

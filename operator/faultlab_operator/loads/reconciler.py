@@ -16,6 +16,7 @@ from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.children.standing_pod import delete_if_node_lost, delete_if_obsolete, keep_pod
 from faultlab_operator.children.validation_messages import describe_validation_error
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.pod_problems import find_pod_problem
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
@@ -27,14 +28,9 @@ from faultlab_operator.loads.own_code import (
     read_ca_certificates,
     reword_for_field,
 )
-from faultlab_operator.loads.pod import (
-    SecretCopy,
-    build_load_children,
-    convert_arrival,
-    get_load_pod_name,
-)
+from faultlab_operator.loads.pod import SecretCopy, build_load_children, choose_scheduling, convert_arrival
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
-from faultlab_operator.loads.secrets import copy_secrets
+from faultlab_operator.loads.secrets import copy_secrets, create_join_key
 from faultlab_operator.loads.standing import (
     POD_ENDED,
     POD_GONE,
@@ -52,6 +48,7 @@ from faultlab_operator.loads.status import (
     find_start_time,
     has_exited_by_itself,
 )
+from faultlab_operator.loads.worker_pods import WorkerProblem, delete_worker_pods, keep_worker_pods
 from faultlab_operator.resources.base import Condition, Resource, find_condition
 from faultlab_operator.resources.scheduling import Scheduling
 from faultlab_operator.resources.system import AVAILABLE
@@ -111,6 +108,7 @@ class LoadTestReconciler:
         if pod is not None and get_controller_uid(pod) == load.metadata.uid:
             return await self._reconcile_with_pod(key, load, pod)
         services.loads.forget(key.namespace, key.name)
+        await self._end_worker_pods(load)
         if load.status.pod is not None and not can_restart(load):
             await self._report_end(load, POD_GONE, f"the load's pod {load.status.pod} was deleted")
             return None
@@ -172,6 +170,8 @@ class LoadTestReconciler:
                     await check_locustfile(kube, namespace, user_code, speaks)
                 ca = "" if tls is None else await read_ca_certificates(kube, namespace, tls)
                 secrets = await copy_secrets(kube, load, login)
+                if load.spec.worker_pods:
+                    await create_join_key(kube, load)
             except Blocked as error:
                 problem = reword_for_field(str(error), load.spec.own_field)
                 reason = error.reason
@@ -230,9 +230,15 @@ class LoadTestReconciler:
         )
 
     def _hash_settings(self, load: LoadTest, system: Resource) -> str:
-        """Returns a digest of the settings whose change needs a new pod. A pod follows users and rate."""
-        fixed = load.spec.model_dump(mode="json", exclude={"users", "arrival", *Scheduling.model_fields})
-        fixed |= load.spec.with_defaults(self._services.settings.load_scheduling).dump_scheduling()
+        """Returns a digest of the settings whose change needs a new pod.
+
+        A pod follows users and rate, and a master the number of its worker pods.
+        """
+        followed = {"users", "arrival", "worker_pods"}
+        fixed = load.spec.model_dump(mode="json", exclude={*followed, *Scheduling.model_fields})
+        fixed |= choose_scheduling(load, self._services.settings.load_scheduling).dump_scheduling()
+        if load.spec.worker_pods:
+            fixed["worker_pods"] = load.spec.dump_scheduling()
         login = SYSTEMS[system.kind_name].clients.login(system)
         return compute_digest(fixed, self._services.settings.image, login)
 
@@ -252,16 +258,19 @@ class LoadTestReconciler:
         """
         services = self._services
         address = get_status(pod).get("podIP")
-        if address and not has_ended(pod) and not is_terminating(pod):
+        is_alive = not has_ended(pod) and not is_terminating(pod)
+        is_over = load.status.phase in ("Finished", "Failed")
+        if is_over or not is_alive:
+            await self._end_worker_pods(load)
+        if address and is_alive:
             token = derive_token(services.key(), load.metadata.uid)
             services.loads.follow(key.namespace, key.name, address, token=token)
         else:
             services.loads.forget(key.namespace, key.name)
         status = services.loads.get_status(key.namespace, key.name)
         load.status.pod = pod["metadata"]["name"]
-        progress = read_progress(pod)
         if load.is_standing:
-            load.status.restarts = progress.restarts
+            load.status.restarts = read_progress(pod).restarts
         # A load that still answers has lost only its kubelet, and a second one would double the load.
         is_replaceable = can_restart(load) and services.loads.is_silent(key.namespace, key.name)
         if is_replaceable and await delete_if_node_lost(services, pod):
@@ -282,15 +291,34 @@ class LoadTestReconciler:
             )
             return REQUEUE_S
         # After a reboot, another load can have the address that this pod's status still shows.
-        if status is None or status.name != key.name:
+        if status is not None and status.name != key.name:
+            status = None
+        worker_problem = None
+        if is_alive and not is_over:
+            worker_problem = await keep_worker_pods(services, load, pod, status)
+        if status is not None:
+            await self._send_spec_changes(load, status)
+        if status is None or status.phase == "starting":
+            if is_over and load.spec.worker_pods:
+                return None  # The master still waits for the worker pod by which the load has failed.
+            if worker_problem and load.status.phase in (None, "Waiting", "Starting"):
+                reason, message, is_final = worker_problem
+                await self._write_status(load, "Failed" if is_final else "Starting", False, reason, message)
+                return REQUEUE_S
+        if status is None:
             # A restarted operator has no answer yet, and must not forget that the load was stopped.
             if load.status.phase in (None, "Waiting", "Starting", "Running", "Unknown"):
                 await self._report_start(load, pod)
             return REQUEUE_S
-        await self._send_spec_changes(load, status)
         if system is not None:
             await self._send_member_addresses(load, system, status)
-        return await self._report_progress(key, load, pod, status, progress)
+        return await self._report_progress(key, load, pod, status, worker_problem)
+
+    async def _end_worker_pods(self, load: LoadTest) -> None:
+        """Deletes the worker pods of a load that is over, or whose master is gone."""
+        await delete_worker_pods(self._services, load)
+        if load.status.worker_pods is not None:
+            load.status.worker_pods = 0 if load.spec.worker_pods else None
 
     async def _reconcile_bad_image(
         self, load: LoadTest, pod: Mapping[str, Any], problem: str
@@ -347,7 +375,12 @@ class LoadTestReconciler:
             await self._write_status(load, "Failed", False, reason, advise_rerun(load, ending))
 
     async def _report_progress(
-        self, key: Key, load: LoadTest, pod: Mapping[str, Any], status: LoadStatus, earlier: LoadProgress
+        self,
+        key: Key,
+        load: LoadTest,
+        pod: Mapping[str, Any],
+        status: LoadStatus,
+        problem: WorkerProblem | None,
     ) -> float | None:
         """Writes the phase and the counters that the load reports, and returns the requeue delay."""
         now = self._services.clock.monotonic()
@@ -357,7 +390,7 @@ class LoadTestReconciler:
             return wait_s
         self._counters_written_at[key] = now
         load.status.started_at = load.status.started_at or find_start_time(status)
-        counters = extract_counters(status, earlier)
+        counters = extract_counters(status, read_progress(pod))
         hub = self._services.loads
         # The pod of a lost node stays Ready for most of a minute, so only the polls show the loss at once.
         if phase == "Running" and load.is_standing and hub.is_silent(key.namespace, key.name):
@@ -365,6 +398,8 @@ class LoadTestReconciler:
         # One poll can time out on a busy machine, but the pod's probe has then failed several times.
         elif phase == "Running" and not hub.is_reachable(key.namespace, key.name) and not is_pod_ready(pod):
             await self._write_status(load, phase, False, "NotAnswering", "the load's pod does not answer")
+        elif phase == "Running" and problem:
+            await self._write_status(load, phase, False, problem.reason, problem.message, counters)
         else:
             await self._write_status(load, phase, phase == "Running", phase, describe_load(status), counters)
         return None if phase in ("Finished", "Failed") else REQUEUE_S
@@ -380,22 +415,23 @@ class LoadTestReconciler:
         if problem := find_pod_problem(pod):
             reason = "PodCannotStart"
             message = f"the load's pod cannot start: {problem.message}"
-            is_permanent = (
-                problem.permanent_from is not None and problem.permanent_from <= self._services.clock.now()
-            )
+            is_permanent = problem.is_permanent(self._services.clock.now())
             # Somebody may still repair it, but a run must not wait for that.
             phase = "Failed" if is_permanent and load.metadata.belongs_to_scenario else phase
         await self._write_status(load, phase, False, reason, message)
 
     async def _send_spec_changes(self, load: LoadTest, status: LoadStatus) -> None:
-        """Sends changed users or arrival from the spec to a running or stopped load; only logs a failure.
+        """Sends changed users, arrival or worker pods from the spec to the load; only logs a failure.
 
         The load remembers what it was told, and applies only the fields that differ. So an edit on Locust's
         page lasts until the spec changes that field, even if the operator restarts.
         """
-        if status.told is None or status.phase not in ("running", "stopped"):
+        if status.told is None or status.phase not in ("starting", "running", "stopped"):
             return
-        offer = LoadOffer(load.spec.users, convert_arrival(load))
+        offer = LoadOffer(load.spec.users, convert_arrival(load), worker_pods=load.spec.worker_pods)
+        if status.phase == "starting":
+            # Otherwise the master would wait for a pod that has been scaled away.
+            offer = LoadOffer(worker_pods=load.spec.worker_pods)
         if not offer.find_changes(status.told):
             return
         try:

@@ -1,4 +1,4 @@
-"""LoadTest: clients that load a system and record every operation, in one pod."""
+"""LoadTest: clients that load a system and record every operation."""
 
 from typing import Annotated, Any, ClassVar, Final, Literal
 
@@ -6,6 +6,7 @@ from pydantic import Field
 
 from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
 from faultlab.contract.own_client import CLIENT_WORKLOADS, WorkloadName
+from faultlab_operator.common.load_pods import list_worker_pod_names
 from faultlab_operator.loads.client import CLIENT_RULES, Client, resolve_weights
 from faultlab_operator.loads.locustfile import LOCUSTFILE_RULES, Locustfile
 from faultlab_operator.loads.transactions import TRANSACTION_RULES, Transactions
@@ -307,7 +308,12 @@ class LoginSecret(Model):
 
 
 MAX_USERS: Final = 2000
-_TIMES_FITS: Final = f"times * double(self.users) <= {MAX_USERS}.0"
+"""The most users of one process."""
+MAX_WORKERS: Final = 100
+"""The most processes of one load, in all its worker pods."""
+MAX_NAME_WITH_WORKER_PODS: Final = 63 - len(list_worker_pod_names("", MAX_WORKERS)[-1])
+_PROCESSES: Final = "self.workers * (has(self.workerPods) ? self.workerPods : 1)"
+_TIMES_FITS: Final = f"times * double(self.users) <= {MAX_USERS}.0 * double({_PROCESSES})"
 _SHAPE_FITS: Final = (
     f"(!has(self.shape.spikes) || self.shape.spikes.{_TIMES_FITS}) && "
     f"(!has(self.shape.waves) || self.shape.waves.{_TIMES_FITS}) && "
@@ -316,8 +322,8 @@ _SHAPE_FITS: Final = (
 
 
 class LoadTestSpec(Scheduling):
-    """What load is wanted. Users and arrival are followed while it runs. Other changes restart a standing
-    load, and are refused for one that records a history."""
+    """What load is wanted. Users and arrival are followed while it runs, and a standing load also follows
+    workerPods. Other changes restart a standing load, and are refused for one that records a history."""
 
     system: SystemReference
     locustfile: Locustfile | None = Field(
@@ -334,12 +340,19 @@ class LoadTestSpec(Scheduling):
     users: int = Field(
         default=20,
         ge=1,
-        le=MAX_USERS,
-        description="Concurrent clients. User i is pinned to member i modulo their number, so that every "
-        "side "
-        "of a partition has clients.",
+        le=MAX_USERS * MAX_WORKERS,
+        description=f"Concurrent clients, at most {MAX_USERS} for each process. User i is pinned to member i "
+        "modulo their number, so that every side of a partition has clients.",
     )
-    workers: int = Field(default=1, ge=1, le=16, description="Processes that share the users and the rate.")
+    workers: int = Field(
+        default=1, ge=1, le=16, description="Processes in each pod. All share the users and the rate evenly."
+    )
+    worker_pods: int | None = Field(
+        default=None,
+        ge=1,
+        description=f"Pods that run the users, with at most {MAX_WORKERS} processes together. The load's "
+        "first pod is then only Locust's master. `kubectl scale` sets this. When left out, one pod does all.",
+    )
     arrival: Arrival = Field(default_factory=Arrival)
     mix: Mix | None = Field(
         default=None,
@@ -421,8 +434,17 @@ class LoadTestSpec(Scheduling):
             "and write their number in the system's spec.clients",
         ),
         Rule(
-            "self.workers <= self.users",
-            "a worker without a user does nothing: write workers no greater than users",
+            f"{_PROCESSES} <= {MAX_WORKERS}",
+            f"one master can serve at most {MAX_WORKERS} processes, and this load has workers times "
+            "workerPods: write fewer of either",
+        ),
+        Rule(
+            f"{_PROCESSES} <= self.users",
+            "a worker without a user does nothing: write more users, or fewer workers or workerPods",
+        ),
+        Rule(
+            f"self.users <= {MAX_USERS} * {_PROCESSES}",
+            f"a process runs at most {MAX_USERS} users: write fewer users, or more workers or workerPods",
         ),
         Rule(
             f"!self.operationTimeout.matches('{get_cel_pattern()}') || "
@@ -437,12 +459,18 @@ class LoadTestSpec(Scheduling):
         ),
         Rule(
             f"!has(self.shape) || self.arrival.mode == 'constantRate' || ({_SHAPE_FITS})",
-            f"the shape would need more than {MAX_USERS} users: write fewer users, or lower times",
+            f"the shape would need more than {MAX_USERS} users in a process: write fewer users, lower times, "
+            "or more workers",
         ),
         *LOCUSTFILE_RULES,
         *TRANSACTION_RULES,
         *CLIENT_RULES,
     )
+
+    @property
+    def processes(self) -> int:
+        """The number of processes that run users, in all pods."""
+        return self.workers * (self.worker_pods or 1)
 
     @property
     def own_code(self) -> Locustfile | None:
@@ -510,7 +538,12 @@ class LoadTestStatus(Status):
         default=None, ge=0, description="For a standing load: how often its pod was replaced."
     )
     url: Text | None = Field(default=None, description="The URL of Locust's page.")
-    pod: str | None = Field(default=None, max_length=63, description="The name of the load's pod.")
+    pod: str | None = Field(default=None, max_length=63, description="The name of the load's pod, or master.")
+    worker_pods: int | None = Field(
+        default=None,
+        ge=0,
+        description="The worker pods that are connected to the master. Set once all have been created.",
+    )
 
 
 _HAS_BEGUN: Final = "has(oldSelf.status) && has(oldSelf.status.pod)"
@@ -545,6 +578,7 @@ class LoadTest(RecordingResource):
     columns: ClassVar[tuple[Column, ...]] = (
         Column("Phase", ".status.phase"),
         Column("Users", ".status.users", "integer", "Clients that are active now.", wide=True),
+        Column("Workers", ".status.workerPods", "integer", "Worker pods that are connected to the master."),
         Column("Ops", ".status.operations", "integer", "Operations completed."),
         Column("Rate", ".status.operationsPerSecond", "number", "Operations per second just now."),
         Column("Restarts", ".status.restarts", "integer", "Pods that were replaced.", wide=True),
@@ -552,7 +586,16 @@ class LoadTest(RecordingResource):
         Column("System", ".spec.system.name", wide=True),
         AGE,
     )
+    scale: ClassVar[dict[str, str] | None] = {
+        "specReplicasPath": ".spec.workerPods",
+        "statusReplicasPath": ".status.workerPods",
+    }
     root_rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            f"!has(self.spec.workerPods) || size(self.metadata.name) <= {MAX_NAME_WITH_WORKER_PODS}",
+            "metadata.name is too long for the worker pods' names to be derived from it: write at most "
+            f"{MAX_NAME_WITH_WORKER_PODS} characters",
+        ),
         Rule(
             "size(self.metadata.name) <= 52",
             "metadata.name is too long for the pod's name to be derived from it: write at most 52 characters",
@@ -566,6 +609,7 @@ class LoadTest(RecordingResource):
         _freeze_after_start("client", optional=True),
         _freeze_after_start("workload", optional=True),
         _freeze_after_start("workers"),
+        _freeze_after_start("workerPods", optional=True),
         _freeze_after_start("mix", optional=True),
         _freeze_after_start("keys"),
         _freeze_after_start("transactions", optional=True),

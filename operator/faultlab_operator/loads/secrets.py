@@ -1,4 +1,4 @@
-"""Gives a load the values of Secrets that have opted in.
+"""Gives a load the values of Secrets that have opted in, and the key by which its worker pods join.
 
 The author may not be allowed to read Secrets, so a Secret opts in by a label. The pod never refers to that
 Secret: a kubelet reads a Secret by name when the container starts, which the author can delay, and by then
@@ -9,11 +9,14 @@ from one read, and puts the values into an immutable Secret that is deleted with
 import base64
 import re
 from collections.abc import Mapping
+from secrets import token_hex
 from typing import Final
 
+from faultlab.contract.load import JOIN_KEY
 from faultlab.contract.locustfile.variables import INDEX_VARIABLE, LOGIN_VARIABLES
 from faultlab_operator.children.common import Object, build_child_metadata, compute_digest
 from faultlab_operator.children.opt_in import read_opted_in
+from faultlab_operator.children.ownership import get_controller_uid
 from faultlab_operator.errors import Conflict, Refused
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.loads.locustfile import (
@@ -23,7 +26,7 @@ from faultlab_operator.loads.locustfile import (
     SecretSource,
 )
 from faultlab_operator.loads.own_code import CannotStart
-from faultlab_operator.loads.pod import COPY_KEY_PREFIX, SecretCopy
+from faultlab_operator.loads.pod import COPY_KEY_PREFIX, SecretCopy, get_join_secret_name
 from faultlab_operator.loads.resource import LoadTest
 
 MAX_TOTAL_BYTES: Final = 100 * 1024
@@ -82,8 +85,13 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
     name = (
         f"{load.metadata.name}-load-{compute_digest(load.metadata.uid, load.metadata.generation, versions)}"
     )
-    await _create_copy(kube, load, name, values)
+    await _create_secret(kube, load, name, {COPY_KEY_PREFIX + key: value for key, value in values.items()})
     return SecretCopy(name, tuple(values))
+
+
+async def create_join_key(kube: KubeClient, load: LoadTest) -> None:
+    """Creates the Secret with the load's random `JOIN_KEY`, unless it exists. Raises Blocked, KubeError."""
+    await _create_secret(kube, load, get_join_secret_name(load), {JOIN_KEY: token_hex(32)}, is_random=True)
 
 
 async def list_supplied_variables(kube: KubeClient, namespace: str, sources: list[SecretSource]) -> set[str]:
@@ -136,15 +144,14 @@ def _decode_text(secret: Object, key: str) -> str:
     return text
 
 
-async def _create_copy(kube: KubeClient, load: LoadTest, name: str, values: Mapping[str, str]) -> None:
-    """Creates the load's copy of the values, unless an earlier attempt did. Raises CannotStart.
+async def _create_secret(
+    kube: KubeClient, load: LoadTest, name: str, values: Mapping[str, str], *, is_random: bool = False
+) -> None:
+    """Creates a Secret of the load, unless an earlier attempt did. Raises CannotStart.
 
-    The copy lacks the opt-in label, so that no other load can read it.
+    It lacks the opt-in label, so that no other load can read it. With `is_random`, the earlier values differ.
     """
-    data = {
-        COPY_KEY_PREFIX + variable: base64.b64encode(value.encode()).decode()
-        for variable, value in values.items()
-    }
+    data = {key: base64.b64encode(value.encode()).decode() for key, value in values.items()}
     metadata = build_child_metadata(
         name, "LoadTest", load.metadata, {"app.kubernetes.io/managed-by": "faultlab"}
     )
@@ -156,7 +163,10 @@ async def _create_copy(kube: KubeClient, load: LoadTest, name: str, values: Mapp
         raise CannotStart("ChildRefused", f"the API server refused the load's Secret: {error}") from error
     except Conflict as error:
         existing = await kube.get("Secret", load.metadata.namespace, name)
-        if existing.get("data") != data or not existing.get("immutable"):
+        is_own = (
+            get_controller_uid(existing) == load.metadata.uid if is_random else existing.get("data") == data
+        )
+        if not (is_own and existing.get("immutable")):
             raise CannotStart(
                 "BadSecret",
                 f"another Secret has the name {name}, which this load needs: delete the LoadTest and apply "

@@ -27,11 +27,11 @@ from faultlab.contract.web_ui import (
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.reading import read_events
 from faultlab_operator.common.formatting import describe_failpoint
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.core import Key
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.judge.verdict_file import find_verdict
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.replay.operations import TickBuilder, load_ticks, read_events_and_cache_ticks
 from faultlab_operator.replay.outages import find_outages, find_startup_outages

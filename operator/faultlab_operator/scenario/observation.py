@@ -6,13 +6,13 @@ from typing import Any, Final, NamedTuple
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultGap, FaultRecord
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.pod_problems import find_awaited_images
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource, TargetedStatus
 from faultlab_operator.faults.state import is_finished, parse_fault
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.scenario.environment import ObservedFault, ObservedLoad, ObservedSystem
 from faultlab_operator.scenario.manifests import (
     get_external_systems,

@@ -13,6 +13,7 @@ from faultlab_operator.core import Cache
 from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_check_name
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
+from faultlab_operator.loads.resource import MAX_NAME_WITH_WORKER_PODS
 from faultlab_operator.scenario.manifests import get_loaded_system, get_own_systems
 from faultlab_operator.scenario.ownership import RUN_AGAIN, classify_ownership, is_busy, list_scenario_owners
 from faultlab_operator.scenario.resource import Scenario
@@ -28,13 +29,16 @@ _CHECKS_OF_ALL_WORK: Final = frozenset(
 
 
 def choose_load_name(scenario: Scenario, cache: Cache) -> str | None:
-    """Returns the name for the run's LoadTest: its system's, unless another LoadTest has that name."""
+    """Returns the name for the run's LoadTest: its system's, unless that is taken or too long."""
     key = get_loaded_system(scenario)
     if key is None:
         return None
     namesake = cache.get("LoadTest", key.namespace, key.name)
     is_taken = namesake is not None and classify_ownership(namesake, scenario, cache) == "foreign"
-    return f"{scenario.metadata.name}-run" if is_taken else key.name
+    name = f"{scenario.metadata.name}-run" if is_taken else key.name
+    if scenario.spec.load and scenario.spec.load.worker_pods and len(name) > MAX_NAME_WITH_WORKER_PODS:
+        return f"run-{scenario.metadata.uid[:8]}"
+    return name
 
 
 def describe_rival_run(scenario: Scenario, cache: Cache, own: Mapping[str, Any] | None) -> str:

@@ -20,6 +20,7 @@ from faultlab.contract.run import FaultRecord
 from faultlab.contract.run_files import RUN_FILE
 from faultlab.masking.manifests import ManifestSecrets
 from faultlab.masking.runs import RunMasker
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.pod_problems import (
     READY_TIMEOUT,
     UnreadyContainer,
@@ -39,7 +40,6 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.judge.unrecovered import describe_members, select_required
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import check_timeout_s
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord

@@ -35,10 +35,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: 'What load is wanted. Users and arrival are followed while it runs. Other changes
-              restart a standing
+            description: 'What load is wanted. Users and arrival are followed while it runs, and a standing
+              load also follows
 
-              load, and are refused for one that records a history.'
+              workerPods. Other changes restart a standing load, and are refused for one that records
+              a history.'
             properties:
               system:
                 description: A system in the same namespace.
@@ -406,18 +407,25 @@ spec:
                   workload''s own applies.'
               users:
                 default: 20
-                description: Concurrent clients. User i is pinned to member i modulo their number, so
-                  that every side of a partition has clients.
-                maximum: 2000
+                description: Concurrent clients, at most 2000 for each process. User i is pinned to member
+                  i modulo their number, so that every side of a partition has clients.
+                maximum: 200000
                 minimum: 1
                 type: integer
                 format: int64
               workers:
                 default: 1
-                description: Processes that share the users and the rate.
+                description: Processes in each pod. All share the users and the rate evenly.
                 maximum: 16
                 minimum: 1
                 type: integer
+                format: int64
+              workerPods:
+                minimum: 1
+                type: integer
+                description: Pods that run the users, with at most 100 processes together. The load's
+                  first pod is then only Locust's master. `kubectl scale` sets this. When left out, one
+                  pod does all.
                 format: int64
               arrival:
                 description: When operations start.
@@ -1033,8 +1041,13 @@ spec:
             - message: 'this kind of system brings its own Locust users, and takes no other load: leave
                 this load out, and write their number in the system''s spec.clients'
               rule: '!(self.system.kind in [''LockComparison''])'
-            - message: 'a worker without a user does nothing: write workers no greater than users'
-              rule: self.workers <= self.users
+            - message: 'one master can serve at most 100 processes, and this load has workers times workerPods:
+                write fewer of either'
+              rule: 'self.workers * (has(self.workerPods) ? self.workerPods : 1) <= 100'
+            - message: 'a worker without a user does nothing: write more users, or fewer workers or workerPods'
+              rule: 'self.workers * (has(self.workerPods) ? self.workerPods : 1) <= self.users'
+            - message: 'a process runs at most 2000 users: write fewer users, or more workers or workerPods'
+              rule: 'self.users <= 2000 * self.workers * (has(self.workerPods) ? self.workerPods : 1)'
             - message: 'operationTimeout must be at least 10ms and at most 10s: write for example operationTimeout:
                 1s'
               rule: '!self.operationTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') ||
@@ -1044,11 +1057,14 @@ spec:
                 2s'
               rule: '!has(self.convergeFor) || !self.convergeFor.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                 || (duration(self.convergeFor) >= duration(''1s'') && duration(self.convergeFor) <= duration(''15s''))'
-            - message: 'the shape would need more than 2000 users: write fewer users, or lower times'
+            - message: 'the shape would need more than 2000 users in a process: write fewer users, lower
+                times, or more workers'
               rule: '!has(self.shape) || self.arrival.mode == ''constantRate'' || ((!has(self.shape.spikes)
-                || self.shape.spikes.times * double(self.users) <= 2000.0) && (!has(self.shape.waves)
-                || self.shape.waves.times * double(self.users) <= 2000.0) && (!has(self.shape.steps) ||
-                self.shape.steps.all(s, s.times * double(self.users) <= 2000.0)))'
+                || self.shape.spikes.times * double(self.users) <= 2000.0 * double(self.workers * (has(self.workerPods)
+                ? self.workerPods : 1))) && (!has(self.shape.waves) || self.shape.waves.times * double(self.users)
+                <= 2000.0 * double(self.workers * (has(self.workerPods) ? self.workerPods : 1))) && (!has(self.shape.steps)
+                || self.shape.steps.all(s, s.times * double(self.users) <= 2000.0 * double(self.workers
+                * (has(self.workerPods) ? self.workerPods : 1)))))'
             - message: 'a locustfile sets its own pace, for example by wait_time = constant_throughput(5):
                 leave arrival out'
               rule: '!has(self.locustfile) || (self.arrival.mode == ''closedLoop'')'
@@ -1247,11 +1263,20 @@ spec:
               pod:
                 maxLength: 63
                 type: string
-                description: The name of the load's pod.
+                description: The name of the load's pod, or master.
+              workerPods:
+                minimum: 0
+                type: integer
+                description: The worker pods that are connected to the master. Set once all have been
+                  created.
+                format: int64
             type: object
         required:
         - spec
         x-kubernetes-validations:
+        - rule: '!has(self.spec.workerPods) || size(self.metadata.name) <= 48'
+          message: 'metadata.name is too long for the worker pods'' names to be derived from it: write
+            at most 48 characters'
         - rule: size(self.metadata.name) <= 52
           message: 'metadata.name is too long for the pod''s name to be derived from it: write at most
             52 characters'
@@ -1280,6 +1305,11 @@ spec:
             self.spec.workers == oldSelf.spec.workers'
           message: 'spec.workers is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.workerPods) == has(oldSelf.spec.workerPods) && (!has(self.spec.workerPods)
+            || self.spec.workerPods == oldSelf.spec.workerPods))'
+          message: 'spec.workerPods is fixed once the load has begun: write it as it was, or delete the
+            LoadTest and apply it again; users and arrival can be changed while it runs'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.mix) == has(oldSelf.spec.mix) && (!has(self.spec.mix) || self.spec.mix == oldSelf.spec.mix))'
           message: 'spec.mix is fixed once the load has begun: write it as it was, or delete the LoadTest
@@ -1383,6 +1413,9 @@ spec:
             LoadTest and apply it again; users and arrival can be changed while it runs'
     subresources:
       status: {}
+      scale:
+        specReplicasPath: .spec.workerPods
+        statusReplicasPath: .status.workerPods
     additionalPrinterColumns:
     - name: Phase
       type: string
@@ -1392,6 +1425,10 @@ spec:
       jsonPath: .status.users
       description: Clients that are active now.
       priority: 1
+    - name: Workers
+      type: integer
+      jsonPath: .status.workerPods
+      description: Worker pods that are connected to the master.
     - name: Ops
       type: integer
       jsonPath: .status.operations

@@ -1219,16 +1219,16 @@ spec:
                     items:
                       maxLength: 63
                       type: string
-                    maxItems: 320
+                    maxItems: 384
                     type: array
                   rows:
                     description: A hexadecimal number for each of `pods`. Bit N, counted from the lowest,
                       is set if the fault affects the packets from pod N to this one.
                     items:
-                      maxLength: 80
+                      maxLength: 96
                       pattern: ^[0-9a-f]+$
                       type: string
-                    maxItems: 320
+                    maxItems: 384
                     type: array
                 required:
                 - pods

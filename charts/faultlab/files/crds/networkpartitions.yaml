@@ -701,7 +701,7 @@ spec:
                 items:
                   maxLength: 63
                   type: string
-                maxItems: 320
+                maxItems: 384
                 type: array
               cutEdges:
                 default: []
@@ -1000,7 +1000,7 @@ spec:
                 items:
                   maxLength: 63
                   type: string
-                maxItems: 320
+                maxItems: 384
                 type: array
               joined:
                 default: []
@@ -1009,14 +1009,14 @@ spec:
                 items:
                   maxLength: 63
                   type: string
-                maxItems: 320
+                maxItems: 384
                 type: array
               zones:
                 additionalProperties:
                   items:
                     maxLength: 63
                     type: string
-                  maxItems: 320
+                  maxItems: 384
                   type: array
                 maxProperties: 128
                 type: object
@@ -1029,16 +1029,16 @@ spec:
                     items:
                       maxLength: 63
                       type: string
-                    maxItems: 320
+                    maxItems: 384
                     type: array
                   rows:
                     description: A hexadecimal number for each of `pods`. Bit N, counted from the lowest,
                       is set if the fault affects the packets from pod N to this one.
                     items:
-                      maxLength: 80
+                      maxLength: 96
                       pattern: ^[0-9a-f]+$
                       type: string
-                    maxItems: 320
+                    maxItems: 384
                     type: array
                 required:
                 - pods

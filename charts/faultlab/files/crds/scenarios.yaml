@@ -525,18 +525,25 @@ spec:
                       the workload''s own applies.'
                   users:
                     default: 20
-                    description: Concurrent clients. User i is pinned to member i modulo their number,
-                      so that every side of a partition has clients.
-                    maximum: 2000
+                    description: Concurrent clients, at most 2000 for each process. User i is pinned to
+                      member i modulo their number, so that every side of a partition has clients.
+                    maximum: 200000
                     minimum: 1
                     type: integer
                     format: int64
                   workers:
                     default: 1
-                    description: Processes that share the users and the rate.
+                    description: Processes in each pod. All share the users and the rate evenly.
                     maximum: 16
                     minimum: 1
                     type: integer
+                    format: int64
+                  workerPods:
+                    minimum: 1
+                    type: integer
+                    description: Pods that run the users, with at most 100 processes together. The load's
+                      first pod is then only Locust's master. `kubectl scale` sets this. When left out,
+                      one pod does all.
                     format: int64
                   arrival:
                     description: When operations start.
@@ -1166,8 +1173,15 @@ spec:
                 - message: 'this kind of system brings its own Locust users, and takes no other load:
                     leave this load out, and write their number in the system''s spec.clients'
                   rule: '!(self.system.kind in [''LockComparison''])'
-                - message: 'a worker without a user does nothing: write workers no greater than users'
-                  rule: self.workers <= self.users
+                - message: 'one master can serve at most 100 processes, and this load has workers times
+                    workerPods: write fewer of either'
+                  rule: 'self.workers * (has(self.workerPods) ? self.workerPods : 1) <= 100'
+                - message: 'a worker without a user does nothing: write more users, or fewer workers or
+                    workerPods'
+                  rule: 'self.workers * (has(self.workerPods) ? self.workerPods : 1) <= self.users'
+                - message: 'a process runs at most 2000 users: write fewer users, or more workers or workerPods'
+                  rule: 'self.users <= 2000 * self.workers * (has(self.workerPods) ? self.workerPods :
+                    1)'
                 - message: 'operationTimeout must be at least 10ms and at most 10s: write for example
                     operationTimeout: 1s'
                   rule: '!self.operationTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
@@ -1178,11 +1192,14 @@ spec:
                   rule: '!has(self.convergeFor) || !self.convergeFor.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                     || (duration(self.convergeFor) >= duration(''1s'') && duration(self.convergeFor) <=
                     duration(''15s''))'
-                - message: 'the shape would need more than 2000 users: write fewer users, or lower times'
+                - message: 'the shape would need more than 2000 users in a process: write fewer users,
+                    lower times, or more workers'
                   rule: '!has(self.shape) || self.arrival.mode == ''constantRate'' || ((!has(self.shape.spikes)
-                    || self.shape.spikes.times * double(self.users) <= 2000.0) && (!has(self.shape.waves)
-                    || self.shape.waves.times * double(self.users) <= 2000.0) && (!has(self.shape.steps)
-                    || self.shape.steps.all(s, s.times * double(self.users) <= 2000.0)))'
+                    || self.shape.spikes.times * double(self.users) <= 2000.0 * double(self.workers *
+                    (has(self.workerPods) ? self.workerPods : 1))) && (!has(self.shape.waves) || self.shape.waves.times
+                    * double(self.users) <= 2000.0 * double(self.workers * (has(self.workerPods) ? self.workerPods
+                    : 1))) && (!has(self.shape.steps) || self.shape.steps.all(s, s.times * double(self.users)
+                    <= 2000.0 * double(self.workers * (has(self.workerPods) ? self.workerPods : 1)))))'
                 - message: 'a locustfile sets its own pace, for example by wait_time = constant_throughput(5):
                     leave arrival out'
                   rule: '!has(self.locustfile) || (self.arrival.mode == ''closedLoop'')'

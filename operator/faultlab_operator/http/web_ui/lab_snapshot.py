@@ -19,6 +19,7 @@ from faultlab.contract.web_ui import (
     Spread,
     System,
 )
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
@@ -35,7 +36,6 @@ from faultlab_operator.faults.state import (
 from faultlab_operator.http.masked_scenarios import MaskedScenario, MaskedScenarios
 from faultlab_operator.http.web_ui import all_members
 from faultlab_operator.loads.dashboards import find_dashboard
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.loads.reconciler import build_page_url
 from faultlab_operator.replay.view_model import (
     build_bundle_documents,

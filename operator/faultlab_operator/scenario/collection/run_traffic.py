@@ -9,12 +9,12 @@ from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.pod_traffic import FaultTraffic, Link
 from faultlab.contract.probe_ports import PROBES_PER_S
 from faultlab.contract.run import FaultRecord
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
 from faultlab_operator.loads.dashboards import find_dashboards
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.links import find_links
 from faultlab_operator.metering.traces import Pod

@@ -19,11 +19,11 @@ from faultlab.masking.runs import RunMasker
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.common.controllers import find_workload
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.times import parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError, Refused
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.diagnostics import (
     ContainerLog,
     Containers,

@@ -12,9 +12,9 @@ from faultlab.contract.labels import CHAOS, SCENARIO
 from faultlab.contract.run import MemberView, VerdictDocument
 from faultlab.history.events import Event, write_events
 from faultlab.history.reading import read_events
+from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.errors import Unavailable
 from faultlab_operator.http.live import LiveViews
-from faultlab_operator.loads.pod import get_load_pod_name
 from faultlab_operator.runs.reading import read_record
 from faultlab_operator.scenario.collection import run_events
 from faultlab_operator.scenario.diagnostics.collector import DiagnosticsCollector
