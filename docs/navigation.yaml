@@ -50,6 +50,7 @@
 - Test a store:
     - your-own-store.md
     - your-own-client.md
+    - highest-rate.md
     - published-findings.md
     - testing-operators.md
 - Faults:

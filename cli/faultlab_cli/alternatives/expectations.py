@@ -90,11 +90,14 @@ def _find_entries(expect: list[Document], field: str, value: str) -> list[Docume
 
 def _get_expectations(spec: Document) -> list[Document]:
     """Returns `spec.expect`, or the default expectations of a service if the scenario has none."""
+    from faultlab_operator.runs.scenario_spec import HIGHEST_RATE
     from faultlab_operator.scenario.expectation import build_default_expectations
     from faultlab_operator.scenario.resource import WORKLOAD_KINDS
 
     if spec.get("expect") is not None:
         return get_list_entries(spec, "expect")
+    if isinstance(load := spec.get("load"), dict) and load.get("findLimit"):
+        return [{"check": HIGHEST_RATE}]
     faults = (
         [None]
         if spec.get("nemesis")

@@ -295,6 +295,10 @@ def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
     for field in ("nemesis", "changes", "flapping", "dryRun"):
         if any(spec.get(field) for spec in specs):
             unsupported_features.add(field)
+    if scenario.spec.search:
+        raise NotSimulatedError(
+            "the simulation's virtual time has no highest rate for load.findLimit to find"
+        )
     for expectation in scenario.spec.expectations:
         figure = FIGURES.get(expectation.to_entry().check or "")
         if figure is not None and figure.by.sampled:

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from faultlab.contract.limit import FIRST_RATE
 from faultlab.contract.load import (
     FOLLOW_MEMBERS,
     JOIN_KEY,
@@ -123,7 +124,11 @@ def build_load_resources(scheduling: Scheduling, processes: int) -> Object:
 
 
 def convert_arrival(load: LoadTest) -> Arrival:
-    """Converts the spec's arrival to the load pod's format."""
+    """Converts the spec's arrival to the load pod's format. A search needs a constant rate to begin with."""
+    if (search := load.spec.find_limit) is not None:
+        return Arrival(
+            "constantRate", min(load.spec.arrival.operations_per_second or FIRST_RATE, search.max_rate)
+        )
     return Arrival(load.spec.arrival.mode, load.spec.arrival.operations_per_second)
 
 
@@ -244,6 +249,7 @@ def build_load_config(
         reads=spec.reads,
         shape=convert_shape(load),
         stop=convert_stop(load),
+        find_limit=spec.find_limit.to_settings() if spec.find_limit else None,
         # A Scenario's warm-up needs an even load, so the load's shape waits until the Scenario ends it.
         held_back=load.metadata.belongs_to_scenario,
         roam=spec.roam,
@@ -267,13 +273,15 @@ def build_load_config(
 def _choose_mix(load: LoadTest, speaks: str) -> Mix:
     """Returns the mix of the lab's own clients. By default it appends, because a write can hide a loss.
 
-    Lists would fill the store under a load that never ends, and they have neither hot keys nor padding.
+    Lists would fill the store under a load that never ends, and they have neither hot keys nor padding. They
+    also get slower as they grow, so a search for the highest rate would find no steady one.
     """
     spec = load.spec
     if spec.client:
         return Mix()
     has_plain_keys = spec.keys == type(spec.keys)(count=spec.keys.count)
-    if spec.mix is None and spec.record and has_plain_keys and speaks in PROTOCOLS_WITH_LISTS:
+    may_grow = spec.record and spec.find_limit is None
+    if spec.mix is None and may_grow and has_plain_keys and speaks in PROTOCOLS_WITH_LISTS:
         return Mix(read=50, write=0, append=50)
     return Mix(**spec.weights)
 

@@ -8,6 +8,7 @@ from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
 from faultlab.contract.own_client import CLIENT_WORKLOADS, WorkloadName
 from faultlab_operator.common.load_pods import list_worker_pod_names
 from faultlab_operator.loads.client import CLIENT_RULES, Client, resolve_weights
+from faultlab_operator.loads.limit import LIMIT_RULES, FindLimit, Limit
 from faultlab_operator.loads.locustfile import LOCUSTFILE_RULES, Locustfile
 from faultlab_operator.loads.transactions import TRANSACTION_RULES, Transactions
 from faultlab_operator.resources.base import AGE, Column, Model, RecordingResource, Rule, Status, Text
@@ -358,7 +359,7 @@ class LoadTestSpec(Scheduling):
         default=None,
         description="Relative weights of the operations. When left out, half are reads. The others are "
         "appends, which overwrite nothing, if the store has lists, the load is recorded, and `keys` sets no "
-        "more than `count`. Otherwise they are writes.",
+        "more than `count`. Otherwise, and with `findLimit`, they are writes.",
     )
     keys: Keys = Field(default_factory=Keys)
     transactions: Transactions | None = None
@@ -413,6 +414,7 @@ class LoadTestSpec(Scheduling):
     )
     shape: Shape | None = None
     stop: Stop | None = None
+    find_limit: FindLimit | None = None
     converge_for: Duration | None = Field(
         default=None,
         description="After the load, wait this long and then read every key at every member. A Scenario "
@@ -462,6 +464,7 @@ class LoadTestSpec(Scheduling):
             f"the shape would need more than {MAX_USERS} users in a process: write fewer users, lower times, "
             "or more workers",
         ),
+        *LIMIT_RULES,
         *LOCUSTFILE_RULES,
         *TRANSACTION_RULES,
         *CLIENT_RULES,
@@ -527,6 +530,7 @@ class LoadTestStatus(Status):
         default=None, ge=0, description="For a load with a shape: the current multiplier."
     )
     ended: Text | None = Field(default=None, description="Which condition of `stop` was met.")
+    limit: Limit | None = None
     p50_ms: float | None = Field(
         default=None, ge=0, description="The median latency in the last second, in ms."
     )
@@ -581,6 +585,7 @@ class LoadTest(RecordingResource):
         Column("Workers", ".status.workerPods", "integer", "Worker pods that are connected to the master."),
         Column("Ops", ".status.operations", "integer", "Operations completed."),
         Column("Rate", ".status.operationsPerSecond", "number", "Operations per second just now."),
+        Column("Limit", ".status.limit.rate", "integer", "The highest rate that findLimit found.", wide=True),
         Column("Restarts", ".status.restarts", "integer", "Pods that were replaced.", wide=True),
         Column("URL", ".status.url", description="Locust's own page."),
         Column("System", ".spec.system.name", wide=True),
@@ -627,6 +632,7 @@ class LoadTest(RecordingResource):
         _freeze_after_start("seed", optional=True),
         _freeze_after_start("shape", optional=True),
         _freeze_after_start("stop", optional=True),
+        _freeze_after_start("findLimit", optional=True),
         *(_freeze_after_start(field, optional=True) for field in SCHEDULING_FIELDS),
     )
 

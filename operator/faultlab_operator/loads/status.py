@@ -11,7 +11,9 @@ from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab_kube.objects import get_status
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.containers import get_container_status
+from faultlab_operator.common.limit import describe_limit
 from faultlab_operator.common.times import compute_load_start_ns, format_wall_ns
+from faultlab_operator.loads.limit import convert_limit
 from faultlab_operator.loads.resource import LoadTest
 
 MAX_DETAIL_LENGTH: Final = 1500
@@ -46,6 +48,7 @@ def extract_counters(status: LoadStatus, earlier: LoadProgress) -> dict[str, Any
         "offered_per_second": status.offered_per_second,
         "times": status.times,
         "ended": status.ended or None,
+        "limit": convert_limit(status.limit),
         "operations_per_second": round(window.operations_per_second, 1),
         "p50_ms": None if window.p50_ms is None else round(window.p50_ms, 2),
         "p99_ms": None if window.p99_ms is None else round(window.p99_ms, 2),
@@ -82,6 +85,8 @@ def describe_load(status: LoadStatus) -> str:
     due = status.offered_per_second
     if status.phase == "running" and due is not None and done < MIN_COMPLETED_SHARE * due:
         message = f"{message}, with {done:.0f} of the {due:.0f} operations/s that are due"
+    if status.limit is not None and status.limit.steps:
+        message = f"{message}; {describe_limit(status.limit)}"
     if status.set_aside:
         message = f"{message}; {describe_ignored_settings(status.set_aside)}"
     changes = [change.message for change in status.changes if change.by != "machine"]

@@ -95,7 +95,7 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
 
 def _has_fixed_end(spec: ScenarioSpec, entry: TimelineEntry) -> bool:
     """Returns whether a longer fault could run into a later change, or into the load's own schedule."""
-    if spec.load is not None and (spec.load.shape or spec.load.stop):
+    if spec.load is not None and (spec.load.shape or spec.load.stop or spec.load.find_limit):
         return True
     duration = entry.fault.spec.duration
     return duration is not None and any(change.at.ms >= entry.at.ms + duration.ms for change in spec.changes)

@@ -67,6 +67,8 @@ def lacks_baseline(status: LoadStatus, late_ms: float) -> bool:
 
 def choose_reduced_rate(spec: ScenarioSpec, status: LoadStatus, late_ms: float = LATE_MS) -> float | None:
     """Returns a lower rate that the machine should sustain. None if it keeps up, or that is not yet known."""
+    if spec.search:
+        return None  # A search finds out by itself that its first rate is too high.
     offered = status.offered_per_second
     pace = status.pace
     if offered is None or pace is None or pace.seconds < MIN_MEASURED_S or not pace.operations_per_second:

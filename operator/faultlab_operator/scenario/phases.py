@@ -140,7 +140,10 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, observed: Observatio
 
 def estimate_duration_ms(spec: ScenarioSpec) -> int:
     """Returns roughly how long the run takes if nothing goes wrong."""
-    return int(12_000 + spec.warm_up.duration.ms + get_timeline_ms(spec) + 1000 * get_settle_s(spec) + 8_000)
+    under_load_ms = get_timeline_ms(spec) + 1000 * get_settle_s(spec)
+    if search := spec.search:
+        under_load_ms = search.usual_ms
+    return int(12_000 + spec.warm_up.duration.ms + under_load_ms + 8_000)
 
 
 def get_timeline_ms(spec: ScenarioSpec) -> float:
@@ -244,10 +247,12 @@ def _describe_full_history(observed: Observation) -> str:
 
 
 def _has_timed_out(context: _Context) -> bool:
-    """Returns whether the run has outlasted `spec.timeout` plus image pulls and its faults' extensions."""
+    """Returns whether the run has outlasted `spec.timeout` plus image pulls, extensions and its search."""
     phases = context.progress.phases
     started = parse_time(phases[0].started_at) if phases else context.now
     added_s = context.extended_s + context.progress.measure_pull_s(context.now)
+    if (search := context.spec.search) and context.progress.started_at("Fault"):
+        added_s += search.longest_ms / 1000
     return (context.now - started).total_seconds() > context.spec.timeout.seconds + added_s
 
 
@@ -371,12 +376,12 @@ def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
         return True
     if context.observed.load.is_request_load:
         return lacks_requests(context.spec, status)
-    return seems_behind(status, context.observed.load.late_ms)
+    return not context.spec.search and seems_behind(status, context.observed.load.late_ms)
 
 
 def _has_plan(spec: ScenarioSpec) -> bool:
-    """Returns whether the load changes or ends by itself: it has a shape or a stop condition."""
-    return spec.load is not None and (spec.load.shape is not None or spec.load.stop is not None)
+    """Returns whether the load changes or ends by itself: it has a shape, a stop condition or a search."""
+    return spec.load is not None and bool(spec.load.shape or spec.load.stop or spec.load.find_limit)
 
 
 def _has_plan_begun(status: LoadStatus) -> bool:
@@ -432,6 +437,8 @@ def _plan_fault(context: _Context) -> Step:
     changes, unchanged = _plan_changes(context, elapsed, waits)
     if problem := _describe_failed_rollout(context, range(len(scripted)) if all_over else None):
         return context.break_off(problem)
+    if all_over and context.spec.search:
+        return context.wait()  # The search ends the load.
     # A changed system is also unready under the nemesis's faults.
     if all_over and (not unchanged or len(context.observed.faults) > len(scripted)):
         return context.advance_to("Heal") if context.spec.nemesis is None else _plan_nemesis(context, planned)

@@ -5,6 +5,7 @@ from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
+from faultlab.contract.limit import FindLimit
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import OUTSIDE_FAULT
 from faultlab_operator.faults import FAULTS
@@ -26,6 +27,7 @@ from faultlab_operator.resources.base import (
     Time,
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
+from faultlab_operator.runs.scenario_spec import HIGHEST_RATE
 from faultlab_operator.scenario.alternatives.spec import MAX_ALTERNATIVES, Alternative, Invocation
 from faultlab_operator.scenario.expectation import Expectation, build_default_expectations
 from faultlab_operator.scenario.nemesis.spec import Nemesis
@@ -234,8 +236,8 @@ class TimelineEntry(Model):
         description="Lets the fault last up to this long (at most 1h) if a store's load is too slow to reach "
         "`minimumOperationsPerFault` within the fault's `duration`. The length is chosen before the fault "
         "begins. Later faults and the scenario's `timeout` move by the added time. It never shortens a "
-        "fault. It has no effect with `load.shape` or `load.stop`, or if one of the `changes` is due at or "
-        "after the fault's `at` plus `duration`.",
+        "fault. It has no effect with `load.shape`, `load.stop` or `load.findLimit`, or if one of the "
+        "`changes` is due at or after the fault's `at` plus `duration`.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -297,6 +299,7 @@ _IS_AIMED_AT: Final = (
     "has(self.load) && s.kind == self.load.system.kind && s.metadata.name == self.load.system.name)"
 )
 """CEL: whether the fault of the entry `e` is for the system `s`."""
+_SEARCHES: Final = "(has(self.load) && has(self.load.findLimit))"
 
 
 class ScenarioSpec(Model):
@@ -352,7 +355,7 @@ class ScenarioSpec(Model):
         description="What must hold for a Pass. Required, except for your own client, whose workload has "
         "default checks, and for a service: by default at most 5% of its "
         "requests may fail during the faults, none if they only replace pods gracefully, and it must "
-        "recover within 10s.",
+        "recover within 10s. `load.findLimit` adds highestRate, and then no other check is required.",
     )
     alternatives: Annotated[list[Alternative], Field(max_length=MAX_ALTERNATIVES)] | None = Field(
         default=None, description="Variants of this scenario that prevent its anomalies, or show others."
@@ -417,8 +420,18 @@ class ScenarioSpec(Model):
             "name: NAME}}",
         ),
         Rule(
-            f"has(self.expect) || (has(self.load) && self.load.system.kind in {_list_external_kinds()})",
+            f"has(self.expect) || {_SEARCHES} || "
+            f"(has(self.load) && self.load.system.kind in {_list_external_kinds()})",
             "spec.expect: Required, except for a service: write for example expect: [{check: linearizable}]",
+        ),
+        Rule(
+            f"{_SEARCHES} || !has(self.expect) || "
+            f"!self.expect.exists(e, has(e.check) && e.check == '{HIGHEST_RATE}')",
+            f"{HIGHEST_RATE} judges a search: write for example load.findLimit: {{p99: 50ms}}",
+        ),
+        Rule(
+            f"!{_SEARCHES} || (!has(self.nemesis) && size(self.changes) == 0)",
+            "load.findLimit needs a system and a load that stay the same: leave nemesis and changes out",
         ),
         Rule(
             "!has(self.alternatives) || self.alternatives.all(a, "
@@ -515,12 +528,20 @@ class ScenarioSpec(Model):
         return any(change.is_for_workload for change in self.changes)
 
     @property
+    def search(self) -> FindLimit | None:
+        """The settings of the load's search for the highest rate; None without one."""
+        return self.load.find_limit.to_settings() if self.load and self.load.find_limit else None
+
+    @property
     def expectations(self) -> list[Expectation]:
-        """`expect`, or the defaults of a client's workload or of a service."""
-        if self.expect is None and self.load is not None and self.load.workload is not None:
-            return [Expectation(check=name) for name in CLIENT_WORKLOADS[self.load.workload].checks]
+        """`expect`, or the defaults of a client's workload or of a service. A search adds its own check."""
+        expect = self.expect or []
+        if not expect and self.load is not None and self.load.workload is not None:
+            expect = [Expectation(check=name) for name in CLIENT_WORKLOADS[self.load.workload].checks]
+        if self.search and not any(expectation.check == HIGHEST_RATE for expectation in expect):
+            return [Expectation(check=HIGHEST_RATE), *expect]
         faults = [None] if self.nemesis else [entry.fault.wire() for entry in self.timeline]
-        return self.expect or build_default_expectations(faults, has_rollouts=self.changes_workloads)
+        return expect or build_default_expectations(faults, has_rollouts=self.changes_workloads)
 
 
 class ScenarioPhase(Model):

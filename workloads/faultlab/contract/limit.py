@@ -31,6 +31,11 @@ class FindLimit(msgspec.Struct, frozen=True, rename="camel"):
     max_rate: int = MAX_RATE
 
     @property
+    def usual_ms(self) -> int:
+        """Roughly how long the search takes: ten steps, and a second of draining after half of them."""
+        return 10 * (SETTLE_MS + self.step_ms + 500)
+
+    @property
     def longest_ms(self) -> int:
         """How long the search can take. Each part of a step may end up to a second late."""
         return MAX_STEPS * (SETTLE_MS + self.step_ms + MAX_DRAIN_MS + 3000)

@@ -457,7 +457,7 @@ spec:
               mix:
                 description: Relative weights of the operations. When left out, half are reads. The others
                   are appends, which overwrite nothing, if the store has lists, the load is recorded,
-                  and `keys` sets no more than `count`. Otherwise they are writes.
+                  and `keys` sets no more than `count`. Otherwise, and with `findLimit`, they are writes.
                 properties:
                   read:
                     default: 50
@@ -945,6 +945,56 @@ spec:
                 - message: 'every load would end at once: write at least p99: 1ms'
                   rule: '!has(self.p99) || !self.p99.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                     || duration(self.p99) >= duration(''1ms'')'
+              findLimit:
+                description: 'Searches for the highest rate that keeps a bound on latency and errors,
+                  and then ends the load. The
+
+                  search begins at the rate of `arrival`, or else at 100 operations per second. In a Scenario
+                  it begins with
+
+                  the timeline, and its time does not count against `timeout`.'
+                properties:
+                  p99:
+                    description: 99 of 100 operations must be answered within this time, counted from
+                      when each was due.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                      rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                  errorRate:
+                    default: 0.01
+                    description: At most this share of the operations may fail, have an unknown outcome
+                      or be missed.
+                    maximum: 1
+                    minimum: 0
+                    type: number
+                  stepDuration:
+                    default: 3s
+                    description: How long each rate is measured.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                      rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                  maxRate:
+                    default: 100000
+                    description: The search offers no more operations per second than this.
+                    maximum: 100000
+                    minimum: 1
+                    type: integer
+                    format: int64
+                required:
+                - p99
+                type: object
+                x-kubernetes-validations:
+                - message: 'p99 is out of range: write at least 1ms and at most 10s'
+                  rule: '!self.p99.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || (duration(self.p99)
+                    >= duration(''1ms'') && duration(self.p99) <= duration(''10s''))'
+                - message: 'stepDuration is out of range: write at least 2s and at most 5m'
+                  rule: '!self.stepDuration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') ||
+                    (duration(self.stepDuration) >= duration(''2s'') && duration(self.stepDuration) <=
+                    duration(''5m''))'
               convergeFor:
                 maxLength: 16
                 type: string
@@ -1065,6 +1115,11 @@ spec:
                 <= 2000.0 * double(self.workers * (has(self.workerPods) ? self.workerPods : 1))) && (!has(self.shape.steps)
                 || self.shape.steps.all(s, s.times * double(self.users) <= 2000.0 * double(self.workers
                 * (has(self.workerPods) ? self.workerPods : 1)))))'
+            - message: 'findLimit chooses the rate by itself: leave shape out'
+              rule: '!has(self.findLimit) || !has(self.shape)'
+            - message: 'findLimit chooses the rate, and a locustfile sets its own pace: leave one of them
+                out'
+              rule: '!has(self.findLimit) || !has(self.locustfile)'
             - message: 'a locustfile sets its own pace, for example by wait_time = constant_throughput(5):
                 leave arrival out'
               rule: '!has(self.locustfile) || (self.arrival.mode == ''closedLoop'')'
@@ -1239,6 +1294,88 @@ spec:
                 maxLength: 1024
                 type: string
                 description: Which condition of `stop` was met.
+              limit:
+                description: What `findLimit` has found so far.
+                properties:
+                  rate:
+                    description: The highest operations per second that kept the bound; 0 if none did.
+                    type: integer
+                    format: int64
+                  brokenAt:
+                    type: integer
+                    description: The lowest rate above that which broke it.
+                    format: int64
+                  limitedBy:
+                    enum:
+                    - system
+                    - generator
+                    - users
+                    - maxRate
+                    type: string
+                    description: 'Set once the limit is found. Only with `system` is `rate` the system''s
+                      limit. generator: the load lacked CPU. users: all users were busy. maxRate: that
+                      rate kept the bound.'
+                  steps:
+                    default: []
+                    description: The rates tried, in order.
+                    items:
+                      description: The measurements at one rate.
+                      properties:
+                        offeredPerSecond:
+                          description: The rate that was tried.
+                          type: integer
+                          format: int64
+                        throughput:
+                          description: The operations per second that were answered without an error.
+                          type: number
+                        p50Ms:
+                          type: number
+                          description: The median latency, in ms.
+                        p99Ms:
+                          type: number
+                          description: The 99th percentile of the latency, in ms.
+                        errorRate:
+                          description: The share that failed, had an unknown outcome or was missed.
+                          type: number
+                        missed:
+                          description: Operations that no user was free to start within a second.
+                          type: integer
+                          format: int64
+                        serviceP99Ms:
+                          type: number
+                          description: Like p99Ms, but counted from when a user started each operation.
+                        usersBusy:
+                          description: The share of the operations that were due while no user was free.
+                          type: number
+                        generatorBusy:
+                          description: The share of the time in which the load's busiest process used
+                            a CPU or waited for one.
+                          type: number
+                        generatorLagMs:
+                          description: The 99th percentile of how late that process's event loop ran,
+                            in ms.
+                          type: number
+                        brokenBy:
+                          enum:
+                          - system
+                          - generator
+                          - users
+                          type: string
+                          description: What broke the bound. Absent if the rate kept it.
+                      required:
+                      - offeredPerSecond
+                      - throughput
+                      - errorRate
+                      - missed
+                      - usersBusy
+                      - generatorBusy
+                      - generatorLagMs
+                      type: object
+                    maxItems: 30
+                    type: array
+                required:
+                - rate
+                type: object
               p50Ms:
                 minimum: 0
                 type: number
@@ -1387,6 +1524,11 @@ spec:
           message: 'spec.stop is fixed once the load has begun: write it as it was, or delete the LoadTest
             and apply it again; users and arrival can be changed while it runs'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.findLimit) == has(oldSelf.spec.findLimit) && (!has(self.spec.findLimit) ||
+            self.spec.findLimit == oldSelf.spec.findLimit))'
+          message: 'spec.findLimit is fixed once the load has begun: write it as it was, or delete the
+            LoadTest and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.nodeSelector) == has(oldSelf.spec.nodeSelector) && (!has(self.spec.nodeSelector)
             || self.spec.nodeSelector == oldSelf.spec.nodeSelector))'
           message: 'spec.nodeSelector is fixed once the load has begun: write it as it was, or delete
@@ -1437,6 +1579,11 @@ spec:
       type: number
       jsonPath: .status.operationsPerSecond
       description: Operations per second just now.
+    - name: Limit
+      type: integer
+      jsonPath: .status.limit.rate
+      description: The highest rate that findLimit found.
+      priority: 1
     - name: Restarts
       type: integer
       jsonPath: .status.restarts

@@ -575,7 +575,8 @@ spec:
                   mix:
                     description: Relative weights of the operations. When left out, half are reads. The
                       others are appends, which overwrite nothing, if the store has lists, the load is
-                      recorded, and `keys` sets no more than `count`. Otherwise they are writes.
+                      recorded, and `keys` sets no more than `count`. Otherwise, and with `findLimit`,
+                      they are writes.
                     properties:
                       read:
                         default: 50
@@ -1076,6 +1077,58 @@ spec:
                     - message: 'every load would end at once: write at least p99: 1ms'
                       rule: '!has(self.p99) || !self.p99.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                         || duration(self.p99) >= duration(''1ms'')'
+                  findLimit:
+                    description: 'Searches for the highest rate that keeps a bound on latency and errors,
+                      and then ends the load. The
+
+                      search begins at the rate of `arrival`, or else at 100 operations per second. In
+                      a Scenario it begins with
+
+                      the timeline, and its time does not count against `timeout`.'
+                    properties:
+                      p99:
+                        description: 99 of 100 operations must be answered within this time, counted from
+                          when each was due.
+                        maxLength: 16
+                        type: string
+                        x-kubernetes-validations:
+                        - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
+                            1m30s
+                          rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                      errorRate:
+                        default: 0.01
+                        description: At most this share of the operations may fail, have an unknown outcome
+                          or be missed.
+                        maximum: 1
+                        minimum: 0
+                        type: number
+                      stepDuration:
+                        default: 3s
+                        description: How long each rate is measured.
+                        maxLength: 16
+                        type: string
+                        x-kubernetes-validations:
+                        - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
+                            1m30s
+                          rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                      maxRate:
+                        default: 100000
+                        description: The search offers no more operations per second than this.
+                        maximum: 100000
+                        minimum: 1
+                        type: integer
+                        format: int64
+                    required:
+                    - p99
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'p99 is out of range: write at least 1ms and at most 10s'
+                      rule: '!self.p99.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || (duration(self.p99)
+                        >= duration(''1ms'') && duration(self.p99) <= duration(''10s''))'
+                    - message: 'stepDuration is out of range: write at least 2s and at most 5m'
+                      rule: '!self.stepDuration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+                        || (duration(self.stepDuration) >= duration(''2s'') && duration(self.stepDuration)
+                        <= duration(''5m''))'
                   convergeFor:
                     maxLength: 16
                     type: string
@@ -1200,6 +1253,11 @@ spec:
                     * double(self.users) <= 2000.0 * double(self.workers * (has(self.workerPods) ? self.workerPods
                     : 1))) && (!has(self.shape.steps) || self.shape.steps.all(s, s.times * double(self.users)
                     <= 2000.0 * double(self.workers * (has(self.workerPods) ? self.workerPods : 1)))))'
+                - message: 'findLimit chooses the rate by itself: leave shape out'
+                  rule: '!has(self.findLimit) || !has(self.shape)'
+                - message: 'findLimit chooses the rate, and a locustfile sets its own pace: leave one
+                    of them out'
+                  rule: '!has(self.findLimit) || !has(self.locustfile)'
                 - message: 'a locustfile sets its own pace, for example by wait_time = constant_throughput(5):
                     leave arrival out'
                   rule: '!has(self.locustfile) || (self.arrival.mode == ''closedLoop'')'
@@ -1429,8 +1487,8 @@ spec:
                         is too slow to reach `minimumOperationsPerFault` within the fault's `duration`.
                         The length is chosen before the fault begins. Later faults and the scenario's
                         `timeout` move by the added time. It never shortens a fault. It has no effect
-                        with `load.shape` or `load.stop`, or if one of the `changes` is due at or after
-                        the fault's `at` plus `duration`.
+                        with `load.shape`, `load.stop` or `load.findLimit`, or if one of the `changes`
+                        is due at or after the fault's `at` plus `duration`.
                   required:
                   - at
                   - fault
@@ -2038,7 +2096,7 @@ spec:
                 description: 'What must hold for a Pass. Required, except for your own client, whose workload
                   has default checks, and for a service: by default at most 5% of its requests may fail
                   during the faults, none if they only replace pods gracefully, and it must recover within
-                  10s.'
+                  10s. `load.findLimit` adds highestRate, and then no other check is required.'
               alternatives:
                 items:
                   description: 'A variant of the scenario. A verdict recommends it for the anomalies that
@@ -2741,7 +2799,15 @@ spec:
                 in ['LockComparison'])
             - message: 'spec.expect: Required, except for a service: write for example expect: [{check:
                 linearizable}]'
-              rule: has(self.expect) || (has(self.load) && self.load.system.kind in ['ExistingSystem'])
+              rule: has(self.expect) || (has(self.load) && has(self.load.findLimit)) || (has(self.load)
+                && self.load.system.kind in ['ExistingSystem'])
+            - message: 'highestRate judges a search: write for example load.findLimit: {p99: 50ms}'
+              rule: (has(self.load) && has(self.load.findLimit)) || !has(self.expect) || !self.expect.exists(e,
+                has(e.check) && e.check == 'highestRate')
+            - message: 'load.findLimit needs a system and a load that stay the same: leave nemesis and
+                changes out'
+              rule: '!(has(self.load) && has(self.load.findLimit)) || (!has(self.nemesis) && size(self.changes)
+                == 0)'
             - message: 'two alternatives have the same title: write a different title in each of alternatives'
               rule: '!has(self.alternatives) || self.alternatives.all(a, self.alternatives.exists_one(other,
                 other.title == a.title))'

@@ -1124,6 +1124,36 @@
       system: {kind: RaftCluster, name: demo}
       shape: {waves: {times: 2, every: 60s}, spikes: {times: 5, every: 30s, duration: 3s}}
   says: ["write one of steps, spikes and waves"]
+- name: a search with a shape
+  resource:
+    kind: LoadTest
+    metadata: {name: bad}
+    spec: {system: {kind: RaftCluster, name: demo}, findLimit: {p99: 50ms}, shape: {waves: {times: 2, every: 60s}}}
+  says: [leave shape out]
+- name: a search with a Locust file
+  resource:
+    kind: LoadTest
+    metadata: {name: bad}
+    spec: {system: {kind: ExistingSystem, name: shop}, findLimit: {p99: 50ms}, locustfile: {inline: pass}}
+  says: [sets its own pace]
+- name: a search whose steps are too short
+  resource:
+    kind: LoadTest
+    metadata: {name: bad}
+    spec: {system: {kind: RaftCluster, name: demo}, findLimit: {p99: 50ms, stepDuration: 1s}}
+  says: [stepDuration, at least 2s]
+- name: a check of a search without a search
+  resource:
+    kind: Scenario
+    metadata: {name: bad}
+    spec: {load: {system: {kind: RaftCluster, name: demo}}, expect: [{check: highestRate, atLeast: "5"}]}
+  says: [load.findLimit]
+- name: a search under a nemesis
+  resource:
+    kind: Scenario
+    metadata: {name: bad}
+    spec: {load: {system: {kind: RaftCluster, name: demo}, findLimit: {p99: 50ms}}, nemesis: {duration: 30s}}
+  says: [leave nemesis and changes out]
 - name: a load of no shape
   resource: {kind: LoadTest, metadata: {name: bad}, spec: {system: {kind: RaftCluster, name: demo}, shape: {}}}
   says: ["write one of steps, spikes and waves"]

@@ -7,6 +7,12 @@
     metadata: {name: steady}
     spec:
       load: {system: {kind: ExistingSystem, name: shop}}
+- name: a scenario that only searches for the highest rate
+  resource:
+    kind: Scenario
+    metadata: {name: limit}
+    spec:
+      load: {system: {kind: RaftCluster, name: demo}, findLimit: {p99: 50ms}}
 - name: a steady state with all its fields
   resource:
     kind: Scenario

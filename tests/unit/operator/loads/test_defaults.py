@@ -23,6 +23,7 @@ WRITES = Mix(read=50, write=50)
         ("hosted", {}, WRITES),
         ("redis", {"mix": {"read": 50, "write": 50}}, WRITES),
         ("redis", {"record": False}, WRITES),
+        ("redis", {"findLimit": {"p99": "50ms"}}, WRITES),
         ("redis", {"keys": {"valueBytes": 1000}}, WRITES),
         ("sharded", {"keys": {"distribution": "zipfian"}}, WRITES),
     ],
