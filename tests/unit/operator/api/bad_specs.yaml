@@ -1152,7 +1152,9 @@
   resource:
     kind: Scenario
     metadata: {name: bad}
-    spec: {load: {system: {kind: RaftCluster, name: demo}, findLimit: {p99: 50ms}}, nemesis: {duration: 30s}}
+    spec:
+      load: {system: {kind: RaftCluster, name: demo}, findLimit: {p99: 50ms}}
+      nemesis: {duration: 30s, faults: [kill]}
   says: [leave nemesis and changes out]
 - name: a load of no shape
   resource: {kind: LoadTest, metadata: {name: bad}, spec: {system: {kind: RaftCluster, name: demo}, shape: {}}}
