@@ -325,6 +325,11 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """The mixes that the Scenario's changes will ask for. A load does not start if it would refuse one."""
 
     @property
+    def processes(self) -> int:
+        """The number of processes that run users, in all pods together."""
+        return self.workers * (self.worker_pods or 1)
+
+    @property
     def longest_operation_s(self) -> float:
         """How long one operation can take: a session, a connection and an answer, and then the retries."""
         return 4 * self.operation_timeout_ms / 1000 + self.retries * self.retry_limit_ms / 1000
@@ -435,6 +440,8 @@ class LoadPace(msgspec.Struct, frozen=True, rename="camel"):
 START_UP_NS: Final = 1_000_000_000
 """The time after the load's first request that is not judged, while connections are opened and caches filled.
 """
+
+MAX_USERS_PER_PROCESS: Final = 2000
 
 PROCESSES_PER_WORKER: Final = 10_000_000
 """The size of each worker's block of process numbers: worker N's clients start at N times this."""

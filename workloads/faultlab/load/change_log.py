@@ -45,7 +45,7 @@ class ChangeLog:
         self, start_ns: int, clock: Callable[[], int], now: Callable[[], datetime] = lambda: datetime.now(UTC)
     ) -> None:
         self.changes: list[LoadChange] = []
-        self._start_ns = start_ns
+        self.start_ns = start_ns
         self._clock = clock
         self._now = now
         self._origin = "last restart" if read_progress().restarts else "start"
@@ -98,7 +98,7 @@ class ChangeLog:
         rates: _Rates = (None, None),
     ) -> None:
         """Appends a change with the message "the load `text`", followed by the time of the change."""
-        time_ns = at_ns - self._start_ns
+        time_ns = at_ns - self.start_ns
         then = self._now() - timedelta(microseconds=(self._clock() - at_ns) // 1000)
         wall_time = then.isoformat(timespec="microseconds").replace("+00:00", "Z")
         message = f"the load {text}, {time_ns / 1e9:.1f} s after its {self._origin} (at {then:%H:%M:%S} UTC)"

@@ -1,7 +1,7 @@
-"""Coordinates one pod's load: one process with its users, or a master with its workers.
+"""Coordinates a load: one process with its users, or a master with its workers, in this pod or in others.
 
 With workers, Locust's master serves the page and directs the workers. They report their counts twice a second
-in a custom message, since Locust's statistics know nothing of `info`.
+in a custom message, since Locust's statistics know nothing of `info`, and get their settings in return.
 """
 
 import logging
@@ -20,15 +20,16 @@ from locust.runners import (
     STATE_SPAWNING,
     STATE_STOPPED,
     STATE_STOPPING,
-    MasterRunner,
     WorkerRunner,
 )
 
 from faultlab.contract.load import (
+    MAX_USERS_PER_PROCESS,
     SERVICE_PROTOCOLS,
     LoadChange,
     LoadConfig,
     LoadOffer,
+    LoadPace,
     LoadPhase,
     LoadStatus,
 )
@@ -40,8 +41,11 @@ from faultlab.load.change_log import CAUSE_PHRASES, ChangeLog
 from faultlab.load.drivers import addresses
 from faultlab.load.limit.meter import LimitMeter
 from faultlab.load.main import find_config_problem
+from faultlab.load.master import LoadMaster
+from faultlab.load.master_link import REPORT, SETTINGS, MasterLink
 from faultlab.load.recorder import merge_history, merge_paces, merge_windows
-from faultlab.load.reports import WorkerReport, build_report, mark_failed_if_dead
+from faultlab.load.reports import WorkerReport, build_report
+from faultlab.load.roster import Roster, Worker
 from faultlab.load.service.blocking import Stall
 from faultlab.load.service.loop_watch import SCHEDSTAT, LoopWatch
 from faultlab.load.service.user_log import UserLog, merge_reports
@@ -50,10 +54,10 @@ from faultlab.load.stats.members import merge_outcomes
 from faultlab.load.stats.ticks import Tick, TickAggregator, Ticker
 from faultlab.load.steering import Steering
 from faultlab.load.worker import BaseWorker
+from faultlab.load.worker_settings import Share, Stage, WorkerSettings
 
 log = logging.getLogger("faultlab.load")
 
-REPORT_INTERVAL_S = 0.5
 WORKER_POLL_INTERVAL_S = 0.1
 WATCH_INTERVAL_S = 0.25
 
@@ -87,14 +91,19 @@ class Coordinator(Generic[WorkerT]):
         self._change_log = ChangeLog(start_ns, time.monotonic_ns)
         self._loop_watch: LoopWatch | None = None
         """Finds the stalls of a load with a Locust file, and the lines that cause them."""
-        self._offer = LoadOffer(config.users, config.arrival)
+        self._offer = LoadOffer(config.users, config.arrival, worker_pods=config.worker_pods)
         """What the lab has asked for. Edits on the page stay out of it, or the operator would undo them."""
         self._edited_rate: float | None = None
         """The rate from Locust's page, until the lab asks for another arrival or cap."""
         self._users_wanted = config.users
-        self._reports: dict[str, WorkerReport] = {}
+        self.roster = Roster(config.processes, is_remote=False)
+        """A master's workers; empty in any other process."""
+        self._link: MasterLink | None = None
+        self._stage: Stage = "run"
+        self._rate_resets = 0
+        self._has_run = False
+        self._has_finished = False
         self._finishing = False
-        self._closing = False
         self._locust_stops = False
         """Whether Locust is stopping the users for good."""
         self._multiplier = 1.0
@@ -105,7 +114,7 @@ class Coordinator(Generic[WorkerT]):
         """When the lab started the shape and the stop conditions."""
         self._ended = ""
         """A description of the stop condition that was met; empty while there is none."""
-        self._ticks = TickAggregator(config.workers)
+        self._ticks = TickAggregator(config.processes)
         self._ticker: Ticker | None = None
         self._steering = Steering(self, config, start_ns)
         self._addresses = addresses.get_first_addresses(config.members)
@@ -123,34 +132,32 @@ class Coordinator(Generic[WorkerT]):
             gevent.spawn(self._watch)
             if self._config.shape or self._config.stop or self._config.find_limit:
                 gevent.spawn(self._steering.run)
-        if isinstance(runner, MasterRunner):
-            runner.register_message("faultlab-report", self._handle_report)
+        if isinstance(runner, LoadMaster):
+            self.roster = runner.roster
+            runner.before_spawning = self._publish
+            runner.register_message(REPORT, self._handle_report)
             return
         number = runner.worker_index if isinstance(runner, WorkerRunner) else 0
         self.worker = self._new_worker(max(number, 0))
         if self._config.find_limit is not None:
             self.worker.meter = LimitMeter(self._config.find_limit, self.worker.recorder)
             gevent.spawn(self.worker.meter.sample_lag_forever)
-        self._ticker = Ticker(self.worker.recorder, time.monotonic_ns, _now_ms)
-        if isinstance(runner, WorkerRunner):
-            worker = self.worker
-            runner.register_message("faultlab-drain", lambda **_: gevent.spawn(worker.drain))
-            runner.register_message("faultlab-finish", lambda **_: gevent.spawn(worker.finish))
-            runner.register_message("faultlab-follow", lambda msg, **_: worker.reset_rate(msg.data["rate"]))
-            runner.register_message("faultlab-steer", lambda msg, **_: worker.adjust_rate(msg.data["rate"]))
-            runner.register_message("faultlab-addresses", lambda msg, **_: self._use_addresses(msg.data))
-            gevent.spawn(self._report_forever, runner)
-            if self._is_service_load and self._loop_watch is None:
-                gevent.spawn(self._watch_worker, worker)
+        worker = self.worker
+        environment.events.test_stop.add_listener(lambda **_: worker.pause_schedule())
+        if not isinstance(runner, WorkerRunner):
+            self._ticker = Ticker(worker.recorder, time.monotonic_ns, _now_ms, lambda: worker.missed)
+            return
+        is_remote = self._config.worker_pods is not None
+        link = MasterLink(runner, worker, self._build_full_report, self._follow, is_remote=is_remote)
+        self._link = link
+        if is_remote:
+            environment.events.quitting.add_listener(lambda **_: link.leave(self._drain))
+        if self._is_service_load and self._loop_watch is None:
+            gevent.spawn(self._watch_worker, worker)
 
     def finish(self) -> None:
-        """Ends the load; workers finish only once all of them have drained (see `_handle_report`)."""
+        """Ends the load. A store's workers finish only once all have drained, because of the final read."""
         self._finishing = True
-        if self._is_service_load and isinstance(self._runner, MasterRunner):
-            # There is no final read to wait for, and a worker that Locust has
-            # stopped misses messages for a while.
-            self._closing = True
-            self._runner.send_message("faultlab-finish")
         self._drain()
         if self.worker:
             self.worker.finish()
@@ -189,7 +196,17 @@ class Coordinator(Generic[WorkerT]):
     def phase(self) -> LoadPhase:
         """The phase of the whole load."""
         phase: LoadPhase = self._combine_phases(self._list_worker_phases())
+        # Neither the loss of all workers nor the arrival of a new one takes the load back.
+        self._has_run = self._has_run or phase == "running"
+        self._has_finished = self._has_finished or phase == "finished"
         return phase
+
+    @property
+    def pace(self) -> LoadPace | None:
+        """The recent throughput and latency of the live workers; None until each has measured them."""
+        if self.worker:
+            return self.worker.pace()
+        return merge_paces([report.pace for report in self.roster.list_live_reports()])
 
     @property
     def users(self) -> int:
@@ -206,6 +223,10 @@ class Coordinator(Generic[WorkerT]):
         """The Unix time in milliseconds."""
         return _now_ms()
 
+    def read_history_clock(self) -> int:
+        """Returns the nanoseconds since the history's time zero. In a worker pod, that is the master's."""
+        return time.monotonic_ns() - self._change_log.start_ns
+
     @property
     def start_ms(self) -> int:
         """The history's time zero on the wall clock, in milliseconds since 1970."""
@@ -215,9 +236,13 @@ class Coordinator(Generic[WorkerT]):
         """Returns why the offer cannot be applied, or None if it can."""
         if offer.at_most is not None and offer.at_most <= 0:
             return "atMost must be above 0 operations/s"
-        users = self._offer.users if offer.users is None else offer.users
-        arrival = offer.arrival or self._offer.arrival or self._config.arrival
-        return find_config_problem(msgspec.structs.replace(self._config, users=users or 0, arrival=arrival))
+        if offer.worker_pods is not None and self._config.worker_pods is None:
+            return "workerPods: this load runs in one pod; start it again to give it worker pods"
+        wanted = msgspec.structs.replace(self._offer, **offer.find_changes(self._offer))
+        config = msgspec.structs.replace(
+            self._config, users=wanted.users, arrival=wanted.arrival, worker_pods=wanted.worker_pods
+        )
+        return find_config_problem(config)
 
     def apply_offer(self, offer: LoadOffer) -> bool:
         """Applies and records the fields in which the lab's offer differs from its earlier ones.
@@ -236,6 +261,8 @@ class Coordinator(Generic[WorkerT]):
         if changed.keys() & {"arrival", "at_most"}:
             self._edited_rate = None
             self._follow_rate(before, by)
+        if "worker_pods" in changed:
+            self._runner.expect(changed["worker_pods"] * self._config.workers)
         if "users" in changed and not self._shaped_by:
             self.on_users_requested(changed["users"], by)
             gevent.spawn(self._start_users, changed["users"])
@@ -265,14 +292,10 @@ class Coordinator(Generic[WorkerT]):
         return None
 
     def update_addresses(self, current: dict[str, str | None]) -> None:
-        """Updates the pods' addresses, given by name.
-
-        A worker that misses them gets them after its next report.
-        """
+        """Updates the pods' addresses, given by name."""
         may_grow = self._config.follows_members
         self._use_addresses(addresses.merge_addresses(self._addresses, current, may_grow=may_grow))
-        if isinstance(self._runner, MasterRunner):
-            self._runner.send_message("faultlab-addresses", self._addresses)
+        self._publish()
 
     def _use_addresses(self, table: dict[str, str | None]) -> None:
         """Stores the table of members' addresses, and makes this process's connections follow it."""
@@ -304,9 +327,8 @@ class Coordinator(Generic[WorkerT]):
             return
         if self._config.locustfile is not None and not has_request_context():
             self._locust_stops = True
-            if isinstance(self._runner, MasterRunner):
-                # Before Locust's own message, or the workers would take the end for a cut in the user count.
-                self._runner.send_message("faultlab-drain")
+            # Before Locust's own message, or the workers would take the end for a cut in the user count.
+            self._drain_workers()
             self._change_log.record("ended", "file", "ended")
             self._end(CAUSE_PHRASES["file"])
         else:
@@ -323,9 +345,12 @@ class Coordinator(Generic[WorkerT]):
         now_ns = time.monotonic_ns()
         now = datetime.now(UTC)
         # A worker without users is still starting. If it gets some later, the setup does not begin again.
-        ends_ns = [report.setup_ended_ns or 0 for report in reports if report.phase != "starting"]
+        present = reports if self.worker else self.roster.list_live_reports()
+        ends_ns = [report.setup_ended_ns or 0 for report in present if report.phase != "starting"]
         if not self._setup_ns and ends_ns and all(ends_ns):
             self._setup_ns = max(ends_ns) - self._start_ns
+        problem = next((report.problem for report in reports if report.problem), self._problem)
+        nodes = self._runner.clients.all if self.roster.workers else ()
         return LoadStatus(
             name=self._config.name,
             phase=self.phase,
@@ -342,12 +367,12 @@ class Coordinator(Generic[WorkerT]):
                 (report.first_completion_ns for report in reports if report.first_completion_ns is not None),
                 default=None,
             ),
-            message=next((report.problem for report in reports if report.problem), self._problem),
+            message=problem or ("" if self._stage != "run" else self.roster.describe_shortage()),
             unread=sum(report.unread for report in reports),
             users_wanted=self._users_wanted,
             offered_per_second=self.rate,
             told=self._offer,
-            pace=merge_paces([report.pace for report in reports]),
+            pace=self.pace,
             changes=tuple(self._change_log.changes),
             busy=sum(report.busy for report in reports),
             times=round(self._multiplier, 3) if self._config.shape else None,
@@ -364,6 +389,7 @@ class Coordinator(Generic[WorkerT]):
             setup_ns=(self._setup_ns or now_ns - self._start_ns) if self._is_service_load else 0,
             addresses=self._addresses,
             members=merge_outcomes(report.members for report in reports),
+            workers=self.roster.list_statuses({node.id: node.user_count for node in nodes}),
             leaders=next((report.leaders for report in reports if report.leaders is not None), None),
         )
 
@@ -371,13 +397,16 @@ class Coordinator(Generic[WorkerT]):
         """Returns the ticks completed since the last call, summed over all workers."""
         if self._ticker:
             self._ticks.add(self._ticker.take_completed())
+        else:
+            self._ticks.workers = len(self.roster.live)
         return self._ticks.take_completed(self.now_ms)
 
     def errors(self) -> list[ErrorCount]:
         """Returns the error counts since the load started."""
         ahead_ms = _now_ms() - time.monotonic_ns() // 1_000_000
         own = [self.worker.recorder.errors.totals()] if self.worker else []
-        return errors.merge_errors([*own, *(report.errors for report in self._reports.values())], ahead_ms)
+        others = (report.errors for report in self.roster.list_reports())
+        return errors.merge_errors([*own, *others], ahead_ms)
 
     def history(self) -> Iterator[bytes]:
         """Yields the history so far as NDJSON, merged by time over all workers, including the changes to the
@@ -388,7 +417,7 @@ class Coordinator(Generic[WorkerT]):
         yield from merge_history(self._config, list(self._change_log.events()))
         yield from self._iter_extra_events()
         if self._user_log is not None:
-            worker_reports = [report.users for report in self._reports.values() if report.users]
+            worker_reports = [report.users for report in self.roster.list_reports() if report.users]
             merged = merge_reports([self._user_log.report(), *worker_reports])
             users = msgspec.to_builtins(msgspec.structs.replace(merged, setup_ns=self._setup_ns))
             now_ns = time.monotonic_ns() - self._start_ns
@@ -399,18 +428,20 @@ class Coordinator(Generic[WorkerT]):
         return iter(())
 
     def _combine_phases(self, phases: list[str]) -> Any:
-        """Returns the phase of the whole load, given the phases of the workers that have reported."""
+        """Returns the phase of the whole load, given those of `_list_worker_phases`."""
         if "failed" in phases or self._problem:
             return "failed"
-        if len(phases) < (1 if self.worker else self._config.workers):
+        if not (self.worker or self.roster.has_assembled or (self.roster.is_remote and self._finishing)):
             return "starting"
-        if all(phase == "finished" for phase in phases):
+        if self._has_finished or (
+            all(phase == "finished" for phase in phases) and (phases or self._finishing)
+        ):
             return "finished"
         if self._finishing or self._ended or any(phase in ("finishing", "finished") for phase in phases):
             return "finishing"
         if self.stopped:
             return "stopped"
-        return "running" if any(phase == "running" for phase in phases) else "starting"
+        return "running" if self._has_run or "running" in phases else "starting"
 
     def _start_users(self, users: int) -> None:
         """Starts the users once all workers are connected; stopped workers take a moment to return.
@@ -418,7 +449,7 @@ class Coordinator(Generic[WorkerT]):
         Does nothing if by then the load is finishing or another count is wanted.
         """
         runner = self.environment and self.environment.runner
-        while isinstance(runner, MasterRunner) and runner.worker_count < self._config.workers:
+        while isinstance(runner, LoadMaster) and not runner.has_all_workers:
             gevent.sleep(WORKER_POLL_INTERVAL_S)
         if runner is not None and not self._finishing and users == self._users_wanted:
             runner.start(users, users)
@@ -467,7 +498,10 @@ class Coordinator(Generic[WorkerT]):
         self._multiplier = multiplier
         should_record = self._config.shape is not None and self._config.shape.waves is None
         if self.rate is None:
-            users = max(round(self._base_users * multiplier), self._config.workers)
+            processes = self.roster.expected
+            users = min(
+                max(round(self._base_users * multiplier), processes), MAX_USERS_PER_PROCESS * processes
+            )
             if users != self._users_wanted:
                 if should_record:
                     self.on_users_requested(users, "plan")
@@ -478,10 +512,7 @@ class Coordinator(Generic[WorkerT]):
             self._change_log.record(
                 "rate", "plan", f"was changed from {_format_rate(before)} to {_format_rate(self.rate)}"
             )
-        if self.worker:
-            self.worker.adjust_rate(self.rate)
-        elif self.environment and self.environment.runner:
-            self.environment.runner.send_message("faultlab-steer", {"rate": self.rate})
+        self._publish()
 
     def end(self, why: str) -> None:
         """Ends the load at a stop condition, and records the end with `why` in the change log."""
@@ -510,13 +541,19 @@ class Coordinator(Generic[WorkerT]):
 
         A store's users then end by themselves; Locust stops a service's, with all its events.
         """
-        if self.worker is None and self._runner:
-            self._runner.send_message("faultlab-drain")
+        self._drain_workers()
         if self._is_service_load and not self._locust_stops:
             self._locust_stops = True
             gevent.spawn(self._runner.stop)
         if self.worker:
             self.worker.drain()
+
+    def _drain_workers(self) -> None:
+        """Tells a master's workers to start no more operations."""
+        if isinstance(self._runner, LoadMaster):
+            self._runner.may_rebalance = False
+            self._stage = "drain" if self._stage == "run" else self._stage
+            self._publish()
 
     def _end_without_page(self) -> None:
         """Quits a headless load. With a page the process stays up to report the failure."""
@@ -525,59 +562,97 @@ class Coordinator(Generic[WorkerT]):
             self.environment.runner.quit()
 
     def _apply_rate(self) -> None:
-        """Passes the current rate to the local worker, or sends it to all worker processes."""
-        if self.worker:
-            self.worker.reset_rate(self.rate)
-        elif self.environment and self.environment.runner:
-            self.environment.runner.send_message("faultlab-follow", {"rate": self.rate})
+        """Restarts the workers' schedules at the current rate."""
+        self._rate_resets += 1
+        self._publish()
 
     def _list_worker_phases(self) -> list[str]:
-        """Returns the local worker's phase, or the phases that the worker processes last reported."""
-        return [self.worker.phase] if self.worker else [report.phase for report in self.reports()]
+        """Returns the local worker's phase, or else those of the live workers and of any that has failed."""
+        if self.worker:
+            return [self.worker.phase]
+        failed = [report for report in self.roster.list_reports() if report.phase == "failed"]
+        return [report.phase for report in failed + self.roster.list_live_reports()]
 
     def reports(self) -> list[WorkerReport]:
-        """Returns a fresh report of the local worker or, on a master, the latest report of each worker that
-        has sent one. A dead worker's report is marked as failed.
+        """Returns a fresh report of the local worker or, on a master, the latest reports of its workers.
+
+        Those of departed workers have only counts.
         """
-        return (
-            [build_report(self.worker)]
-            if self.worker
-            else list(map(mark_failed_if_dead, self._reports.values()))
-        )
+        return [build_report(self.worker)] if self.worker else self.roster.list_reports()
 
-    def _report_forever(self, runner: WorkerRunner) -> None:
-        """Flushes this worker's history and sends the master a report, every `REPORT_INTERVAL_S`."""
-        while True:
-            if self.worker:
-                self.worker.recorder.flush()
-                report = build_report(self.worker)
-                report.ticks = self._ticker.take_completed() if self._ticker else []
-                report.errors = self.worker.recorder.errors.totals()
-                report.addresses = self._addresses
-                report.users = self._user_log.report() if self._user_log else None
-                report.stalls = self._change_log.changes
-                runner.send_message("faultlab-report", msgspec.to_builtins(report))
-            gevent.sleep(REPORT_INTERVAL_S)
+    def _build_full_report(self) -> WorkerReport:
+        """Builds this worker's report for its master."""
+        assert self.worker is not None, "only a worker reports"
+        report = build_report(self.worker)
+        report.errors = self.worker.recorder.errors.totals()
+        report.users = self._user_log.report() if self._user_log else None
+        report.stalls = self._change_log.changes
+        return report
 
-    def _handle_report(self, environment: Environment, msg: Any, **_: Any) -> None:
-        """Stores a worker's report, and sends the worker any addresses or commands that it has missed.
-
-        Tells all workers to finish once all have drained.
-        """
-        report = self._reports[msg.node_id] = msgspec.convert(msg.data, WorkerReport)
+    def _handle_report(self, msg: Any, **_: Any) -> None:
+        """Stores a worker's report, and replies with its settings."""
+        report = msgspec.convert(msg.data, WorkerReport)
+        worker = self.roster.workers[msg.node_id]
+        self.roster.store_report(worker, report)
         self._ticks.add(report.ticks)
         self._change_log.merge_stalls(report.stalls)
-        if report.addresses != self._addresses:
-            environment.runner.send_message("faultlab-addresses", self._addresses, client_id=msg.node_id)
-        if self._finishing and report.phase not in ("finishing", "finished"):
-            # Locust's broadcasts skip workers that were just stopped.
-            environment.runner.send_message("faultlab-drain", client_id=msg.node_id)
-        if self._closing and self._is_service_load and report.phase != "finished":
-            environment.runner.send_message("faultlab-finish", client_id=msg.node_id)
-        drained = [report for report in self._reports.values() if report.drained]
-        if self._finishing and not self._closing and len(drained) == self._config.workers:
-            self._closing = True
-            environment.runner.send_message("faultlab-finish")
+        self._send_settings(worker)
+
+    def _publish(self) -> None:
+        """Passes the current settings to the local worker, or to all of a master's workers."""
+        if self.worker:
+            self.worker.follow(self._build_settings(Share(0, 1)))
+        for worker in self.roster.live:
+            if worker.report is not None:  # Only then does it listen.
+                self._send_settings(worker)
+
+    def _send_settings(self, worker: Worker) -> None:
+        """Sends one worker its settings."""
+        settings = self._build_settings(self.roster.assign_shares().get(worker.id))
+        if worker.has_quit and worker.is_drained and self._is_collected(worker):
+            settings = msgspec.structs.replace(settings, may_exit=True)
+        self._runner.send_message(SETTINGS, msgspec.to_builtins(settings), client_id=worker.id)
+
+    def _build_settings(self, share: Share | None) -> WorkerSettings:
+        """Returns the settings for a worker with this share."""
+        all_drained = self._stage != "run" and self.roster.is_drained
+        if self._finishing and (all_drained or (self._is_service_load and self._stage == "drain")):
+            self._stage = "finish"
+        rate = self.rate
+        if rate and share and 0 < self._users_wanted < share.workers:
+            rate *= share.workers / self._users_wanted  # The workers without a user offer nothing.
+        now_ns = time.monotonic_ns()
+        return WorkerSettings(
+            share,
+            rate,
+            rate_resets=self._rate_resets,
+            addresses=self._addresses,
+            stage=self._stage,
+            all_drained=all_drained,
+            now_ns=now_ns,
+            wall_ns=time.time_ns(),
+            start_ns=self._start_ns,
+        )
+
+    def _is_collected(self, worker: Worker) -> bool:
+        """Returns whether the master has the whole history of a worker that is leaving."""
+        del worker
+        return True
+
+    def _follow(self, settings: WorkerSettings) -> None:
+        """Brings this worker process into the state that its master asks for."""
+        worker = self.worker
+        assert worker is not None, "only a worker has a master"
+        if self._link is not None and self._config.worker_pods is not None:
+            worker.load_start_ns = settings.start_ns - self._link.offset_ns
+            self._change_log.start_ns = worker.load_start_ns
+        if settings.addresses != self._addresses:
+            self._use_addresses(settings.addresses)
+        worker.follow(settings)
+        if settings.stage != "run":
+            gevent.spawn(worker.drain)
+        if settings.stage == "finish" and worker.phase != "finished":
+            gevent.spawn(worker.finish)
 
 
 def _now_ms() -> int:

@@ -13,6 +13,7 @@ from typing import Final, Protocol
 
 from faultlab.contract.load import Distribution, Keys
 from faultlab.load.weighted_choice import make_chooser
+from faultlab.load.worker_settings import Share
 
 GOLDEN_RATIO_STEP: Final = 0.618033988749895
 """Steps of this fraction of a circle land far from all recent positions."""
@@ -103,6 +104,14 @@ class Sequential:
         self._random = generator
         self._next = worker
         self._workers = workers
+        self.reached = 0
+        """The number of the next write; 0 before the first."""
+
+    def take_share(self, share: Share) -> None:
+        """Takes another turn among the processes, at a number that none of them has used."""
+        first = max(self.reached, share.first_key)
+        self._next = first + (share.rank - first) % share.workers
+        self._workers = share.workers
 
     def next(self, *, reads: bool, at_s: float) -> int:
         """Returns an earlier key's number for a read, and this worker's next new number for a write."""
@@ -111,6 +120,7 @@ class Sequential:
             return self._random.randrange(max(1, min(self._next, self._count)))
         number = self._next % self._count
         self._next += self._workers
+        self.reached = self._next
         return number
 
 

@@ -9,10 +9,9 @@ from typing import Any, Final
 from flask import Flask, Response, jsonify, request
 from locust.env import Environment
 
-from faultlab.contract.load import LoadConfig
+from faultlab.contract.load import MAX_USERS_PER_PROCESS, LoadConfig
 from faultlab.load.coordinator import Coordinator
 
-MAX_USERS: Final = 2000
 MAX_RATE: Final = 100_000
 RATE: Final = "operations_per_second"
 """The name of the form's field."""
@@ -36,8 +35,8 @@ def extend_edit_form(
         return RATE in request.form and config.locustfile is None
 
     def find_problem() -> str | None:
-        processes = getattr(environment.runner, "worker_count", 0) or 1
-        most = MAX_USERS * processes
+        processes = coordinator.roster.expected
+        most = MAX_USERS_PER_PROCESS * processes
         if not environment.shape_class and not _is_within("user_count", int, processes, most):
             return f"the number of users must be a whole number from {processes} to {most:,}"
         if not has_rate():

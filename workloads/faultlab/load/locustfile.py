@@ -46,7 +46,7 @@ def _create_worker(number: int) -> StoreWorker:
     return kind(
         CONFIG,
         number=number,
-        workers=CONFIG.workers,
+        workers=CONFIG.processes,
         start_ns=START_NS,
         # Users are greenlets. These two functions keep the worker independent of gevent.
         sleep=gevent.sleep,

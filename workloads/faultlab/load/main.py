@@ -1,8 +1,10 @@
 """`faultlab-load --config FILE`: checks the configuration, then becomes Locust."""
 
 import argparse
-import math
 import os
+import re
+import secrets
+import signal
 import socket
 import sys
 import time
@@ -12,9 +14,18 @@ import msgspec
 
 from faultlab import __version__
 from faultlab.contract.addresses import ALL_ADDRESSES, strip_host_brackets
-from faultlab.contract.load import MAX_SEQUENTIAL_KEYS, OTHER_VERSION, SERVICE_PROTOCOLS, Keys, LoadConfig
+from faultlab.contract.load import (
+    JOIN_KEY,
+    MASTER_HOST,
+    MAX_SEQUENTIAL_KEYS,
+    MAX_USERS_PER_PROCESS,
+    OTHER_VERSION,
+    SERVICE_PROTOCOLS,
+    Keys,
+    LoadConfig,
+)
 from faultlab.contract.own_client import SPEAKS
-from faultlab.contract.ports import LOCUST_PORT
+from faultlab.contract.ports import LOCUST_PORT, MASTER_PORT
 from faultlab.load import drivers, plan
 from faultlab.load.locust_import import import_locust
 from faultlab.load.login import read_login
@@ -25,6 +36,7 @@ from faultlab.load.service.own_file import config_file, locate_working_copy, pre
 from faultlab.masking.load import SECRETS, find_placeholder_problem, mask_output
 
 EPILOG = "Locust's page is on the port; beside it /faultlab/status, /faultlab/finish, /faultlab/history."
+JOIN_KEY_BYTES = 32
 
 
 def main() -> None:
@@ -36,6 +48,7 @@ def main() -> None:
         config = _read_config(options.config)
         problem = find_config_problem(config)
         read_login(config)
+        secret = _take_join_key(config)
     except (OSError, ValueError, msgspec.DecodeError) as error:
         problem = str(error)
     if problem:
@@ -43,7 +56,7 @@ def main() -> None:
         sys.exit(2)
     os.environ["FAULTLAB_LOAD_CONFIG"] = str(options.config.absolute())
     try:
-        _become_locust(config, options)
+        _become_locust(config, options, secret)
     except LocustfileError as error:
         print(error, file=sys.stderr)
         sys.exit(2)
@@ -57,8 +70,29 @@ def _read_config(file: Path) -> LoadConfig:
     return msgspec.json.decode(file.read_bytes(), type=LoadConfig)
 
 
-def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
+def _take_join_key(config: LoadConfig) -> bytes:
+    """Returns the secret of the load's processes, and removes it from the environment of the user's code.
+
+    A load in one pod makes up its own. Raises ValueError if the variables do not fit the configuration.
+    """
+    text = os.environ.pop(JOIN_KEY, "")
+    if config.worker_pods is None:
+        if os.environ.get(MASTER_HOST):
+            raise ValueError(f"{MASTER_HOST} is set, but the load has no workerPods")
+        return secrets.token_bytes(JOIN_KEY_BYTES)
+    if not re.fullmatch(f"[0-9a-fA-F]{{{2 * JOIN_KEY_BYTES}}}", text):
+        raise ValueError(
+            f"workerPods: set {JOIN_KEY} to {JOIN_KEY_BYTES} random bytes as hex, in all pods alike"
+        )
+    return bytes.fromhex(text)
+
+
+def _become_locust(config: LoadConfig, options: argparse.Namespace, secret: bytes) -> None:
     """Prepares the user's files, and then runs Locust's own `main` in this process."""
+    master_host = os.environ.get(MASTER_HOST, "")
+    if master_host:
+        # A container's first process ignores a signal that it has no handler for. Locust sets its own late.
+        signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
     if config.locustfile is not None:
         if problem := find_placeholder_problem(config.locustfile):
             raise LocustfileError(problem)
@@ -73,14 +107,13 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
     if config.client is not None:
         own_client.prepare(config.client, Path(config.data_dir))
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
-    sys.argv = ["locust", *_build_locust_arguments(config, options)]
+    sys.argv = ["locust", *_build_locust_arguments(config, options, master_host)]
     import_locust("locust.main")  # patches everything, so only after the checks
-    from locust import runners
     from locust.main import main as locust_main
 
-    # A worker would quit after a minute without its master by the wall clock, as when a laptop sleeps.
-    # It ends with its container anyway.
-    runners.MASTER_HEARTBEAT_TIMEOUT = math.inf
+    from faultlab.load import joining
+
+    joining.install(config, secret, is_worker_pod=bool(master_host))
     locust_main()
 
 
@@ -99,6 +132,9 @@ def _build_parser() -> argparse.ArgumentParser:
         metavar="ADDRESS",
         help="address of the page (default %(default)s, all of both families; 0.0.0.0: all of IPv4)",
     )
+    parser.add_argument(
+        "--master-port", type=int, default=MASTER_PORT, help="where worker pods join (default %(default)s)"
+    )
     parser.add_argument("--headless", action="store_true", help="no page: run for --run-time, then finish")
     parser.add_argument("--run-time", default="30s", help="with --headless (default %(default)s)")
     return parser
@@ -113,8 +149,12 @@ def find_config_problem(config: LoadConfig) -> str | None:
         return "members is empty; name at least one"
     if config.users < 1 or config.workers < 1 or config.keys.count < 1:
         return "users, workers and keys.count must be at least 1"
-    if config.users < config.workers:
-        return f"{config.workers} workers for {config.users} users; use at most one worker for each user"
+    if config.worker_pods is not None and config.worker_pods < 1:
+        return "workerPods must be at least 1"
+    if config.users < config.processes:
+        return f"{config.processes} workers for {config.users} users; use at most one worker for each user"
+    if config.users > MAX_USERS_PER_PROCESS * config.processes:
+        return f"a process runs at most {MAX_USERS_PER_PROCESS} users: raise workers, or set workerPods"
     if problem := _find_keys_problem(config.keys):
         return f"keys: {problem}"
     weights = msgspec.structs.astuple(config.mix)
@@ -154,7 +194,7 @@ def _find_keys_problem(keys: Keys) -> str | None:
     return None
 
 
-def _build_locust_arguments(config: LoadConfig, options: argparse.Namespace) -> list[str]:
+def _build_locust_arguments(config: LoadConfig, options: argparse.Namespace, master_host: str) -> list[str]:
     """Returns Locust's command line for this load: locustfile, users, workers, and page or run time."""
     is_service_load = config.speaks in SERVICE_PROTOCOLS
     arguments = [
@@ -171,7 +211,20 @@ def _build_locust_arguments(config: LoadConfig, options: argparse.Namespace) -> 
         arguments += ["--host", settings.build_host(config)]
     if config.locustfile is not None:
         arguments += ["--config", str(config_file(Path(config.data_dir)))]
-    if config.workers > 1:
+    if master_host:
+        arguments += ["--worker", "--master-host", strip_host_brackets(master_host)]
+        # Failed operations are the system's, and no reason to report the pod as failed.
+        return [*arguments, "--master-port", str(options.master_port), "--exit-code-on-error", "0"]
+    if config.worker_pods is not None:
+        host = strip_host_brackets(options.listen)
+        arguments += ["--master", "--master-bind-host", "*" if host == ALL_ADDRESSES else host]
+        arguments += [
+            "--master-bind-port",
+            str(options.master_port),
+            "--expect-workers",
+            str(config.processes),
+        ]
+    elif config.workers > 1:
         # Locust's default port is the same for all loads of a machine, so a second load's workers would join
         # the first.
         port = str(_find_free_port())

@@ -15,8 +15,9 @@ import msgspec
 from faultlab.contract.load import Keys, Mix, TransactionSettings
 from faultlab.history.events import Event
 from faultlab.history.operations import READS
-from faultlab.load.distributions import DISTRIBUTIONS
+from faultlab.load.distributions import DISTRIBUTIONS, Sequential
 from faultlab.load.weighted_choice import make_chooser
+from faultlab.load.worker_settings import Share
 from faultlab.load.workloads import WORKLOADS
 from faultlab.load.workloads.contract import (
     READ,
@@ -92,6 +93,17 @@ class WorkloadMix:
             self._key_settings = keys
             self._keys = DISTRIBUTIONS[keys.distribution](keys, self._random, *self._place)
         self.has_unbounded_keys = True
+
+    def take_share(self, share: Share) -> None:
+        """Notes this process's new place among those of the load, which sequential keys depend on."""
+        self._place = (share.rank, share.workers)
+        if isinstance(self._keys, Sequential):
+            self._keys.take_share(share)
+
+    @property
+    def next_key(self) -> int:
+        """The number that the `sequential` distribution takes next; 0 before its first write."""
+        return self._keys.reached if isinstance(self._keys, Sequential) else 0
 
     def _weigh(self, mix: Mix | Mapping[str, int]) -> None:
         """Sets the weights of the operations. A mix without writes goes on reading what was read before."""

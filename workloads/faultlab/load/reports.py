@@ -1,16 +1,24 @@
 """The reports that workers send to the master twice a second."""
 
 import os
+import socket
 
 import msgspec
+from msgspec.structs import replace
 
 from faultlab.contract.load import LoadChange, LoadPace, LoadWindow, MemberOutcomes
 from faultlab.contract.responses import ResponseSample
 from faultlab.contract.users import UsersReport
 from faultlab.load.limit.steps import Reading
-from faultlab.load.stats.errors import ErrorTotal
+from faultlab.load.service.user_log import merge_reports
+from faultlab.load.stats.errors import ErrorCounter, ErrorTotal
+from faultlab.load.stats.members import merge_outcomes
 from faultlab.load.stats.ticks import Tick
 from faultlab.load.worker import BaseWorker
+
+
+def _get_pod_name() -> str:
+    return os.environ.get("POD_NAME") or socket.gethostname()
 
 
 class WorkerReport(msgspec.Struct):
@@ -35,8 +43,6 @@ class WorkerReport(msgspec.Struct):
     write_problem: str = ""
     longest_wait_ms: float = 0.0
     oldest_request_ms: float = 0.0
-    addresses: dict[str, str | None] = {}
-    """See `LoadStatus.addresses`."""
     users: UsersReport | None = None
     """The report on the Locust users. Only a load on a service has one."""
     stalls: list[LoadChange] = []
@@ -50,6 +56,9 @@ class WorkerReport(msgspec.Struct):
     responses: list[ResponseSample] = []
     reading: Reading | None = None
     """The counters for the search for the highest rate, if the load has one."""
+    next_key: int = 0
+    """The number that the `sequential` distribution takes next; 0 before its first write."""
+    pod: str = msgspec.field(default_factory=_get_pod_name)
     pid: int = msgspec.field(default_factory=os.getpid)
 
 
@@ -78,21 +87,61 @@ def build_report(worker: BaseWorker) -> WorkerReport:
         past_start_up=recorder.past_start_up,
         setup_ended_ns=worker.setup_ended_ns,
         responses=worker.responses,
+        next_key=worker.next_key,
         reading=worker.meter.read(worker.missed, worker.client_pid) if worker.meter else None,
     )
 
 
-def mark_failed_if_dead(report: WorkerReport) -> WorkerReport:
-    """Marks the last report of a worker as failed if its process ended before it finished.
+def shift_times(report: WorkerReport, offset_ns: int) -> WorkerReport:
+    """Returns the report with its monotonic times on a clock that is `offset_ns` ahead."""
+    return replace(
+        report,
+        first_completion_ns=report.first_completion_ns and report.first_completion_ns + offset_ns,
+        setup_ended_ns=report.setup_ended_ns and report.setup_ended_ns + offset_ns,
+        errors=[replace(error, last_ns=error.last_ns + offset_ns) for error in report.errors],
+        members={
+            name: replace(
+                member,
+                served_ns=member.served_ns and member.served_ns + offset_ns,
+                failed_ns=member.failed_ns and member.failed_ns + offset_ns,
+            )
+            for name, member in report.members.items()
+        },
+    )
 
-    Workers are the master's children, and gevent reaps them. A missed heartbeat would not tell a dead worker
-    from a slow one.
-    """
-    if report.phase in ("finished", "failed"):
-        return report
-    try:
-        os.kill(report.pid, 0)
-    except ProcessLookupError:
-        problem = f"a load worker (process {report.pid}) died; check whether the load pod ran out of memory"
-        return msgspec.structs.replace(report, phase="failed", problem=problem)
-    return report
+
+def mark_departed(report: WorkerReport) -> WorkerReport:
+    """Returns the last report of a silent worker with its counts, but with nothing about the present."""
+    return replace(
+        report,
+        window=LoadWindow(0.0, 0.0, 0, 0, 0, None, None),
+        pace=None,
+        reading=None,
+        leaders=None,
+        longest_wait_ms=0.0,
+        oldest_request_ms=0.0,
+        members={name: replace(member, is_addressed=False) for name, member in report.members.items()},
+    )
+
+
+def add_counts(one: WorkerReport, other: WorkerReport) -> WorkerReport:
+    """Returns one report with the counts of two departed workers, and with the failure of either."""
+    errors = ErrorCounter()
+    for error in sorted(one.errors + other.errors, key=lambda error: error.last_ns):
+        errors.add(error.outcome, error.error, error.last_ns, error.count)
+    users = [report.users for report in (one, other) if report.users]
+    return replace(
+        other if other.problem else one,
+        totals={outcome: count + other.totals[outcome] for outcome, count in one.totals.items()},
+        missed=one.missed + other.missed,
+        busy=one.busy + other.busy,
+        past_start_up=one.past_start_up + other.past_start_up,
+        latencies=list(map(sum, zip(one.latencies, other.latencies, strict=True))),
+        latency_sum_s=one.latency_sum_s + other.latency_sum_s,
+        first_completion_ns=min(
+            filter(None, (one.first_completion_ns, other.first_completion_ns)), default=None
+        ),
+        errors=errors.totals(),
+        members=merge_outcomes((one.members, other.members)),
+        users=merge_reports(users) if users else None,
+    )

@@ -23,7 +23,8 @@ class ArrivalSchedule:
     """
 
     def __init__(self, arrival: Arrival, *, workers: int) -> None:
-        self._workers = workers
+        self.workers = workers
+        """The number of processes that share a rate. A change applies from the next rate on."""
         self._interval_ns = self._interval_ns_at(arrival.rate)
         self._start_ns: int | None = None
         self._next = 0
@@ -108,4 +109,4 @@ class ArrivalSchedule:
 
     def _interval_ns_at(self, rate: float | None) -> float | None:
         """Returns the time between one worker's starts at the whole load's rate, or None without a rate."""
-        return 1e9 * self._workers / rate if rate else None
+        return 1e9 * self.workers / rate if rate else None

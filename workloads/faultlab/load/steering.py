@@ -6,11 +6,10 @@ from typing import Final, Protocol
 import gevent
 
 from faultlab.contract.limit import Limit
-from faultlab.contract.load import LoadConfig, LoadPhase
+from faultlab.contract.load import LoadConfig, LoadPace, LoadPhase
 from faultlab.load.limit.search import LimitSearch
 from faultlab.load.plan import describe_met_stop_condition, multiplier_at
 from faultlab.load.progress import read_progress
-from faultlab.load.recorder import merge_paces
 from faultlab.load.reports import WorkerReport
 
 POLL_S: Final = 0.25
@@ -28,6 +27,10 @@ class SteerableLoad(Protocol):
     @property
     def base_rate(self) -> float | None:
         """The rate that a multiplier scales."""
+
+    @property
+    def pace(self) -> LoadPace | None:
+        """The recent throughput and latency of the live workers."""
 
     def reports(self) -> list[WorkerReport]:
         """Returns the latest report of each worker that has sent one."""
@@ -73,9 +76,7 @@ class Steering:
             at_ms = (time.monotonic_ns() - begun_ns) / 1e6
             done = sum(sum(report.totals.values()) for report in reports)
             done += self._earlier.ok + self._earlier.fail + self._earlier.info
-            reason = describe_met_stop_condition(
-                config.stop, at_ms, done, merge_paces([report.pace for report in reports])
-            )
+            reason = describe_met_stop_condition(config.stop, at_ms, done, load.pace)
             if config.stop and config.stop.long_fork and any(report.saw_long_fork for report in reports):
                 reason = "as it had seen a long fork"
             multiplier = self._advance_search(reports) or multiplier_at(config.shape, at_ms)

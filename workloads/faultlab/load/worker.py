@@ -24,6 +24,7 @@ from faultlab.load.mixture import WorkloadMix
 from faultlab.load.protocol_check import ProtocolCheck
 from faultlab.load.recorder import HistoryRecorder, history_path
 from faultlab.load.schedule import ArrivalSchedule
+from faultlab.load.worker_settings import Share, WorkerSettings
 from faultlab.load.workloads.contract import Invocation
 
 if TYPE_CHECKING:  # It needs gevent, which the simulation does without.
@@ -57,8 +58,12 @@ class BaseWorker(ABC):
         self.problem = ""
         """Why the phase is `failed`."""
         self._schedule = ArrivalSchedule(config.arrival, workers=workers)
+        self._share: Share | None = None
+        self._rate_resets = 0
         self._changed_ns: int | None = None
         """When the users or the rate last changed."""
+        self.load_start_ns: int | None = None
+        """The master's time zero on this process's clock, if the master is in another pod."""
         self.responses: list[ResponseSample] = []
         """Samples of a service's error responses. Empty until the worker has drained."""
         self.setup_ended_ns: int | None = None
@@ -82,12 +87,33 @@ class BaseWorker(ABC):
     @property
     def missed(self) -> int:
         """The number of scheduled operations that were given up without being started."""
+        if self.phase == "running":
+            self._schedule.give_up_overdue(self._clock())
         return self._schedule.missed
 
     @property
     def client_pid(self) -> int | None:
         """The process that runs a user's own client for this worker, if there is one."""
         return None
+
+    @property
+    def next_key(self) -> int:
+        """The number that the `sequential` distribution takes next; 0 before its first write."""
+        return 0
+
+    def follow(self, settings: WorkerSettings) -> None:
+        """Applies the share and the rate of the settings, as far as they are new."""
+        if settings.share is not None and settings.share != self._share:
+            self._take_share(settings.share)
+        if settings.rate_resets != self._rate_resets:
+            self._rate_resets = settings.rate_resets
+            self.reset_rate(settings.rate)
+        elif settings.rate is not None:
+            self.adjust_rate(settings.rate)
+
+    def pause_schedule(self) -> None:
+        """Lets nothing be due, and so nothing be missed, until a user runs again."""
+        self._schedule.pause()
 
     def reset_rate(self, rate: float | None) -> None:
         """Sets the total rate of all workers, in operations per second; None for a closed loop."""
@@ -130,6 +156,11 @@ class BaseWorker(ABC):
         if self.phase in ("starting", "running"):
             self.phase = "failed"
             self.problem = problem
+
+    def _take_share(self, share: Share) -> None:
+        """Notes this worker's new place among the live ones. The schedule follows with its next rate."""
+        self._share = share
+        self._schedule.workers = share.workers
 
     def _wait_for_arrival(self) -> int | None:
         """Waits for the next arrival and returns its scheduled time; a rate change reschedules it.
@@ -187,6 +218,7 @@ class StoreWorker(BaseWorker):
         self._together = together
         self._timeout_s = config.operation_timeout_ms / 1000
         self._number = number
+        self._first_share = Share(number, workers)
         self.start_ns = start_ns
         self._mixture = WorkloadMix(
             config.mix,
@@ -214,6 +246,11 @@ class StoreWorker(BaseWorker):
         self.phase = "running" if self.phase == "starting" else self.phase
         self._changed_ns = self._clock()
         return client
+
+    @property
+    def next_key(self) -> int:
+        """The number that the `sequential` distribution takes next; 0 before its first write."""
+        return self._mixture.next_key
 
     def saw_long_fork(self) -> bool:
         """Returns whether two reads of this process's list transactions have shown a long fork."""
@@ -243,7 +280,7 @@ class StoreWorker(BaseWorker):
         if self._config.follows_members:
             self._follow_members()
             self._update_client(client)
-        operation = self._mixture.draw((self._clock() - self.start_ns) / 1e9)
+        operation = self._mixture.draw((self._clock() - (self.load_start_ns or self.start_ns)) / 1e9)
         return operation, client.perform(operation, intended_ns)
 
     def drain(self) -> None:
@@ -275,6 +312,13 @@ class StoreWorker(BaseWorker):
         self.recorder.close()
         self.phase = "finished"
 
+    def _take_share(self, share: Share) -> None:
+        """Also moves the clients to their new homes, and the sequential keys to this worker's new turn."""
+        super()._take_share(share)
+        self._mixture.take_share(share)
+        for index, client in enumerate(self._clients):
+            client.set_home(self._get_home_member(index))
+
     def _build_connect(self) -> Connect:
         """Returns the function that connects to one of the current members."""
         connect = self._given_connect or self._driver.connect(self._config, self._login)
@@ -301,7 +345,8 @@ class StoreWorker(BaseWorker):
     def _get_home_member(self, index: int) -> PeerAddress:
         """Returns the home member of this worker's client `index`. Clients of all workers take turns."""
         members = self._config.members
-        return members[(index * max(self._config.workers, 1) + self._number) % len(members)]
+        share = self._share or self._first_share
+        return members[(index * share.workers + share.rank) % len(members)]
 
     def _create_client(
         self, member: PeerAddress, *, roam: bool = False, fixed_map: bool = False, timeout_s: float = 0.0

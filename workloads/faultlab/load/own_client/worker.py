@@ -140,6 +140,7 @@ class OwnClientWorker(StoreWorker):
         try:
             self._process.start()
             self._mixture = self._build_workload_mix()
+            self._mixture.take_share(self._share or self._first_share)
             if self._number == 0:
                 limit_s = own_client.setup_timeout_ms / 1000
                 trial = ClientTrial(self._process, config.members, timeout_s=self._timeout_s, limit_s=limit_s)
@@ -175,7 +176,6 @@ class OwnClientWorker(StoreWorker):
             config.keys,
             seed=config.seed,
             worker=self._number,
-            workers=config.workers,
             prefix=config.key_prefix,
             sole=get_workload_factory(own_client.workload, first),
             numbers_from=first,

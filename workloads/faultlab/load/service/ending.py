@@ -27,8 +27,6 @@ from faultlab.load.service.user_log import UserLog
 ON_STOP_LIMIT_S: Final = 10
 """Users that are left after this time are killed: Locust would wait for `on_stop` without end."""
 POLL_S: Final = 0.05
-ALL_DRAINED: Final = "faultlab-all-drained"
-"""The master's message to a worker, once no worker has an open request."""
 
 Method = Callable[..., Any]
 
@@ -50,7 +48,8 @@ class LoadEnding:
         self._is_stop_due = False
         """Whether Locust has fired `test_stop`, and its listeners have yet to be called."""
         self._is_quitting = False
-        self._all_have_drained = False
+        self.all_have_drained = False
+        """Whether the master has said that no worker has an open request."""
         self._environment: Any = None
         self._is_running = False
         self._open_stops = 0
@@ -79,7 +78,6 @@ class LoadEnding:
         self._log.may_audit = self._may_audit
         if isinstance(runner, WorkerRunner):
             self._auditor.process = runner.worker_index
-            runner.register_message(ALL_DRAINED, self._on_all_drained)
         elif isinstance(runner, MasterRunner):
             self._auditor.process = "master"
 
@@ -145,7 +143,7 @@ class LoadEnding:
         limit_s = ENDING_LIMIT_S if is_worker else ENDING_LIMIT_S + self._timeout_s + GRACE_S
         give_up_at = time.monotonic() + limit_s
         while time.monotonic() < give_up_at:
-            if is_worker and (self._all_have_drained or not self._may_audit()):
+            if is_worker and (self.all_have_drained or not self._may_audit()):
                 return
             if not is_worker and others_are_over():
                 return
@@ -202,10 +200,6 @@ class LoadEnding:
         if self._is_stop_due:
             self._is_stop_due = False
             environment.events.test_stop.fire(environment=environment)
-
-    def _on_all_drained(self, **_: Any) -> None:
-        """Notes the master's message that all workers have drained."""
-        self._all_have_drained = True
 
     def _on_test_start(self, **_: Any) -> None:
         """Notes that Locust's test is running."""

@@ -4,7 +4,6 @@ import gc
 import math
 import os
 import random
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -38,12 +37,13 @@ from faultlab.load.service import (
     tls,
 )
 from faultlab.load.service.connection_probe import ConnectionProbe
-from faultlab.load.service.ending import ALL_DRAINED, LoadEnding
+from faultlab.load.service.ending import LoadEnding
 from faultlab.load.service.errors import LocustfileError, UserCode
 from faultlab.load.service.settings import build_host
 from faultlab.load.service.user_classes import UserClassTracker
 from faultlab.load.service.user_log import UserLog, merge_reports
 from faultlab.load.service.worker import ServiceWorker
+from faultlab.load.worker_settings import WorkerSettings
 from faultlab.masking.load import SECRETS, mask_pages
 
 CONFIG = msgspec.json.decode(Path(os.environ["FAULTLAB_LOAD_CONFIG"]).read_bytes(), type=LoadConfig)
@@ -53,7 +53,7 @@ SOURCE = (
     if CONFIG.locustfile is None
     else own_file.locate_working_copy(CONFIG.locustfile, Path(CONFIG.data_dir))
 )
-LOG = UserLog(SOURCE, lambda: time.monotonic_ns() - START_NS)
+LOG = UserLog(SOURCE, lambda: coordinator.read_history_clock())
 AUDIT_TIMEOUT_S = read_audit_timeout_s({} if CONFIG.locustfile is None else CONFIG.locustfile.env)
 ENDING = LoadEnding(LOG, AUDIT_TIMEOUT_S)
 USER_CLASSES = UserClassTracker()
@@ -73,7 +73,7 @@ class _ServiceCoordinator(Coordinator[ServiceWorker]):
         """Returns the load's status with a masked message, the ignored settings, and whether it may audit."""
         status = super().status()
         message = status.message
-        worker_reports = [report.users for report in self._reports.values() if report.users]
+        worker_reports = [report.users for report in self.roster.list_reports() if report.users]
         if status.phase == "failed":
             message = append_misses(message, merge_reports([LOG.report(), *worker_reports]).misses)
         return msgspec.structs.replace(
@@ -107,16 +107,10 @@ class _ServiceCoordinator(Coordinator[ServiceWorker]):
         PROBE.stop()
         super()._drain()
 
-    def _handle_report(self, environment: Environment, msg: Any, **_: Any) -> None:
-        """Stores a worker's report, and tells a finishing worker once all workers have drained or failed."""
-        super()._handle_report(environment, msg)
-        is_waiting = (
-            CONFIG.locustfile is not None
-            and self._closing
-            and self._reports[msg.node_id].phase == "finishing"
-        )
-        if is_waiting and all(report.drained or report.phase == "failed" for report in self.reports()):
-            environment.runner.send_message(ALL_DRAINED, client_id=msg.node_id)
+    def _follow(self, settings: WorkerSettings) -> None:
+        """Follows the master's settings, which also say when the file's audits may begin."""
+        ENDING.all_have_drained = settings.all_drained
+        super()._follow(settings)
 
     def _combine_phases(self, phases: list[str]) -> Any:
         """Returns the whole load's phase, which stays "finishing" until the file's listeners are over."""
@@ -144,7 +138,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
         gc.set_threshold(YOUNG_OBJECTS)
         keep_alive.install()
         if CONFIG.reconnect_every_ms is not None:
-            reconnecting.install(CONFIG.reconnect_every_ms, CONFIG.workers)
+            reconnecting.install(CONFIG.reconnect_every_ms, CONFIG.processes)
     if not isinstance(environment.runner, WorkerRunner):
         PROBE.start()
     # Without a page Locust ends the process by itself, with the file's listeners and its exit code.

@@ -117,7 +117,7 @@ class ServiceWorker(BaseWorker):
             clock=_now,
             long_requests=self._long_requests,
         )
-        super().__init__(config, recorder, workers=config.workers, sleep=gevent.sleep, clock=_now)
+        super().__init__(config, recorder, workers=config.processes, sleep=gevent.sleep, clock=_now)
         self.log = log
         self._ending = ending
         self._start_ns = start_ns
@@ -142,7 +142,7 @@ class ServiceWorker(BaseWorker):
         self._connections = OldConnections(config.members[0].host, config.members[0].client_port)
         if config.held_back:  # Only a scenario's load is judged.
             self._connections.install()
-            log.old_connections = lambda: self._connections.spans(start_ns)
+            log.old_connections = lambda: self._connections.spans(self.load_start_ns or start_ns)
         gevent.spawn(self._watch)
 
     def on_user_started(self, greenlet: Any, user_class: str, *, runs_tasks: bool) -> None:

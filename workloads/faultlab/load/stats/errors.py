@@ -31,7 +31,7 @@ class ErrorCounter:
     def __init__(self) -> None:
         self._totals: dict[tuple[EventType, str], ErrorTotal] = {}
 
-    def add(self, outcome: EventType, error: str, now_ns: int) -> str:
+    def add(self, outcome: EventType, error: str, now_ns: int, times: int = 1) -> str:
         """Counts an error, ignoring variable parts such as ports and terms; returns its text as it was
         counted. Beyond `MAX_ERRORS` kinds, new errors are counted as `OTHERS`.
         """
@@ -39,7 +39,7 @@ class ErrorCounter:
         if key not in self._totals and len(self._totals) >= MAX_ERRORS:
             key = outcome, OTHERS
         total = self._totals.setdefault(key, ErrorTotal(*key))
-        total.count += 1
+        total.count += times
         total.last_ns = now_ns
         return total.error
 

@@ -97,7 +97,8 @@ class TickAggregator:
     """Sums the ticks that workers report at different times."""
 
     def __init__(self, workers: int) -> None:
-        self._workers = workers
+        self.workers = workers
+        """The number of workers that a tick waits for."""
         self._open: dict[int, list[Tick]] = {}
         self._returned_until_ms = 0
 
@@ -113,7 +114,7 @@ class TickAggregator:
         """
         completed: list[Tick] = []
         for end_ms in sorted(self._open):
-            if len(self._open[end_ms]) < self._workers and end_ms > now_ms - TIMEOUT_MS:
+            if len(self._open[end_ms]) < self.workers and end_ms > now_ms - TIMEOUT_MS:
                 break
             completed.append(_sum_ticks(self._open.pop(end_ms)))
             self._returned_until_ms = end_ms

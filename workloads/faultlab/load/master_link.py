@@ -1,0 +1,169 @@
+"""A worker's side of its link to the master: it sends reports, and receives settings.
+
+A worker in another pod also has to cope with another clock, with a master that falls silent, and with the end
+of its own pod.
+"""
+
+import logging
+import time
+from collections.abc import Callable
+from typing import Any, Final
+
+import gevent
+import msgspec
+from locust.runners import STATE_RUNNING, WorkerRunner
+
+from faultlab.load.reports import WorkerReport, shift_times
+from faultlab.load.roster import LOST_AFTER_S
+from faultlab.load.stats.ticks import Ticker
+from faultlab.load.worker import BaseWorker
+from faultlab.load.worker_settings import WorkerSettings
+
+log = logging.getLogger("faultlab.load")
+
+REPORT: Final = "faultlab-report"
+SETTINGS: Final = "faultlab-settings"
+REPORT_INTERVAL_S: Final = 0.5
+GIVE_UP_AFTER_S: Final = 300
+"""A worker pod exits after this long without its master."""
+EXIT_TIMEOUT_S: Final = 5
+"""How long a worker that has drained waits for the master's permission to exit."""
+MAX_DRIFT: Final = 0.0005
+"""The most by which NTP changes the speed of a clock."""
+
+
+class MasterClock:
+    """Estimates the master's clocks from the times in its messages.
+
+    It is behind by the delay of the fastest recent message. That will do for statistics, which a load without
+    a history has too. The order of events needs the proven bounds of `faultlab.history`.
+    """
+
+    def __init__(self, clock: Callable[[], int]) -> None:
+        self.offset_ns = 0
+        """The master's monotonic clock minus this process's."""
+        self._clock = clock
+        self._observed_ns: int | None = None
+        self._wall_offset_ns = 0
+
+    def observe(self, settings: WorkerSettings) -> None:
+        """Learns from a message that has just arrived."""
+        now_ns = self._clock()
+        offset_ns = settings.now_ns - now_ns
+        if self._observed_ns is not None:
+            offset_ns = max(offset_ns, self.offset_ns - int((now_ns - self._observed_ns) * MAX_DRIFT))
+        self.offset_ns = offset_ns
+        self._observed_ns = now_ns
+        self._wall_offset_ns = settings.wall_ns - settings.now_ns
+
+    def read_wall_ms(self) -> int:
+        """Returns the master's Unix time in milliseconds."""
+        return (self._clock() + self.offset_ns + self._wall_offset_ns) // 1_000_000
+
+
+class MasterLink:
+    """Connects one worker process with its master. `follow` is called with the settings that arrive."""
+
+    def __init__(
+        self,
+        runner: WorkerRunner,
+        worker: BaseWorker,
+        build_report: Callable[[], WorkerReport],
+        follow: Callable[[WorkerSettings], None],
+        *,
+        is_remote: bool,
+    ) -> None:
+        self._runner = runner
+        self._worker = worker
+        self._build_report = build_report
+        self._follow = follow
+        self._is_remote = is_remote
+        self._clock = MasterClock(time.monotonic_ns)
+        self._ticker: Ticker | None = None
+        self._silent_s = 0.0
+        """Counted in reports, so that a stall of this process is not blamed on the master."""
+        self._paused_users: dict[str, int] | None = None
+        self._may_exit = False
+        runner.register_message(SETTINGS, self._handle_settings)
+        gevent.spawn(self._report_forever)
+
+    @property
+    def offset_ns(self) -> int:
+        """The master's monotonic clock minus this process's."""
+        return self._clock.offset_ns if self._is_remote else 0
+
+    def leave(self, drain: Callable[[], None]) -> None:
+        """Hands this worker's share to the others, ends its operations with `drain`, and closes its history.
+
+        Then waits a limited time for the master to fetch the rest.
+        """
+        if not self._runner.greenlet:
+            return  # The runner has quit, and hears the master no more.
+        self._runner.send_message("quit")
+        drain()
+        with gevent.Timeout(EXIT_TIMEOUT_S, False):
+            while not self._worker.drained:
+                gevent.sleep(0.01)
+        self._worker.recorder.close()
+        with gevent.Timeout(EXIT_TIMEOUT_S, False):
+            while not self._may_exit and self._silent_s < LOST_AFTER_S:
+                gevent.sleep(0.01)
+
+    def _handle_settings(self, msg: Any, **_: Any) -> None:
+        """Follows the master's settings, and resumes the users if its silence had stopped them."""
+        settings = msgspec.convert(msg.data, WorkerSettings)
+        self._clock.observe(settings)
+        self._silent_s = 0.0
+        self._may_exit = settings.may_exit
+        if self._ticker is None:
+            worker = self._worker
+            self._ticker = Ticker(
+                worker.recorder, time.monotonic_ns, self._clock.read_wall_ms, lambda: worker.missed
+            )
+        self._follow(settings)
+        if self._paused_users is not None:
+            self._resume(self._paused_users)
+
+    def _report_forever(self) -> None:
+        """Sends a report every `REPORT_INTERVAL_S`, and watches for the master's replies."""
+        while self._silent_s < GIVE_UP_AFTER_S:
+            self._worker.recorder.flush()
+            if not self._runner.user_count:
+                self._worker.pause_schedule()
+            if self._silent_s >= LOST_AFTER_S:
+                self._pause()
+            # A long silence would fill the queue with old reports. Locust's heartbeats go on.
+            if self._silent_s < LOST_AFTER_S or self._silent_s % LOST_AFTER_S == 0:
+                report = shift_times(self._build_report(), self.offset_ns)
+                report.ticks = self._ticker.take_completed() if self._ticker else []
+                self._runner.send_message(REPORT, msgspec.to_builtins(report))
+            gevent.sleep(REPORT_INTERVAL_S)
+            if self._is_remote:
+                self._silent_s += REPORT_INTERVAL_S
+        log.error("the load's master has not answered for %d s, so this worker ends", GIVE_UP_AFTER_S)
+        self._runner.quit()
+
+    def _pause(self) -> None:
+        """Stops the users, because the master has given them to other workers by now, or is gone."""
+        runner = self._runner
+        if self._paused_users is None and runner.state == STATE_RUNNING and runner.user_count:
+            log.warning("no answer from the load's master for %d s: stopping the users", LOST_AFTER_S)
+            self._paused_users = runner.target_user_classes_count
+            self._set_users(dict.fromkeys(self._paused_users, 0))
+
+    def _resume(self, users: dict[str, int]) -> None:
+        """Starts the users again, unless the master has sent other orders.
+
+        A master that was itself stalled has not lost this worker, and will not send any.
+        """
+        self._paused_users = None
+        runner = self._runner
+        if runner.state == STATE_RUNNING and not runner.target_user_count and self._worker.phase == "running":
+            self._set_users(users)
+
+    def _set_users(self, users: dict[str, int]) -> None:
+        """Changes the numbers of users by class, in the way of the master's `spawn` message."""
+        runner = self._runner
+        if runner.spawning_greenlet:
+            runner.spawning_greenlet.kill()
+        runner.spawning_greenlet = runner.greenlet.spawn(runner.start_worker, users)
