@@ -1,8 +1,8 @@
-"""The judge's process: a run's directory in, `verdict.json` and `report.html` out.
+"""The judge's process: a run's directory in, `verdict.json`, `report.html` and `seconds.csv` out.
 
 A child of the operator, whose loop must not wait: `python -m faultlab_operator.judge_run DIR`.
 It reads nothing but the directory, so a verdict can be given again, later and elsewhere.
-Exits 0 once both files are written, whatever the verdict; 2 with a message when it cannot judge.
+Exits 0 once the files are written, whatever the verdict; 2 with a message when it cannot judge.
 """
 
 import argparse
@@ -19,7 +19,7 @@ if __name__ == "__main__":
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
-from faultlab.contract.run_files import VERDICT_FILE
+from faultlab.contract.run_files import SECONDS_FILE, VERDICT_FILE
 from faultlab.history.progress import show_progress
 from faultlab_operator.judge.diagnosis.findings import diagnose
 from faultlab_operator.judge.linearizability import run_faultlab_checker
@@ -27,6 +27,7 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay, read_history_for_replay
 from faultlab_operator.report.page import render_report
+from faultlab_operator.report.seconds import format_seconds
 from faultlab_operator.runs.decoding import refuse_later_format
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.lead import write_lead
@@ -72,6 +73,7 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     changes = build_replay(directory, verdict).changes
     findings = diagnose(directory, run, verdict)
     replace_file(directory / REPORT_FILE, render_report(run, verdict, changes, findings).encode())
+    replace_file(directory / SECONDS_FILE, format_seconds(run))
     write_lead(directory, findings.lead)
     if (manifest := build_reproduction(run, verdict)) is not None:
         replace_file(directory / REPLAY_FILE, manifest.encode())

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { chooseRange, groupLoads, listLabels } from "../node_modules/.tried/model/failover.js";
+import { chooseRange, computeOffered, groupLoads, listLabels } from "../node_modules/.tried/model/failover.js";
 import { History } from "../node_modules/.tried/model/history.js";
 
 const raft = { id: "s", kind: "RaftCluster", members: [{ name: "a" }, { name: "b" }] };
@@ -39,6 +39,20 @@ test("a fault's label says whether it hit the leader, or how many of each lock's
   assert.doesNotMatch(getTexts(raft, led(1, "b"), cut, led(101_000, "a"))[0], /leader/);
   const members = [["a", "redlock"], ["b", "redlock"], ["c", "etcd"]].map(([name, part]) => ({ name, part, place: "server" }));
   assert.match(getTexts({ members }, { ...cut, members: ["a", "c"] })[0], /1 of 2 redlock servers and 1 of 1 etcd servers are cut off/);
+});
+
+test("the offered rate is each second's mean, and is missing in a closed loop or while the load is stopped", () => {
+  const load = (atMs, offeredPerSecond, phase = "running") => ({ type: "load", id: "load", atMs, phase, offeredPerSecond });
+  const history = record(load(100, 500), load(2600, 900), load(4100, 900, "stopped"), load(5100, undefined));
+  assert.deepEqual(computeOffered(history, [1000, 2000, 3000, 4000, 5000]), [500, 700, 900, null, null]);
+});
+
+test("a change of the load has a short label, and keeps its sentence", () => {
+  const change = (atMs, event, facts) => ({ type: "mark", atMs, event, facts, message: "a long sentence", of: "load" });
+  const history = record(change(60_000, "LoadRate", { newRate: 2000 }), change(70_000, "LoadUsers"), change(80_000, "LoadHeldUp"));
+  const labels = listLabels(history, raft, 0, 200_000);
+  assert.deepEqual(labels.map(({ text }) => text), ["Rate 2,000/s", "Users changed", "Load held up"]);
+  assert.equal(labels[0].detail, "a long sentence");
 });
 
 test("a fault that is deleted ends then", () => {

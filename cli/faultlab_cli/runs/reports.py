@@ -15,6 +15,7 @@ import msgspec
 from rich.console import Console
 
 from faultlab.contract.run import Headline, RunList, RunSummary
+from faultlab.contract.run_files import SECONDS_FILE
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
@@ -29,6 +30,7 @@ from faultlab_cli.terminal.browser import can_open_browser
 from faultlab_cli.terminal.documents import Output, print_document
 from faultlab_kube.objects import get_status
 from faultlab_operator.common.formatting import format_bytes, format_failover
+from faultlab_operator.runs.errors import ScenarioError
 
 SHORT_UID_LENGTH = 8
 """How many characters of a uid are shown. Any unique prefix selects a run."""
@@ -90,6 +92,8 @@ def fetch_report(
         ci_reports.write_failure(name, message)
         console.print(f"  files    {folder}", soft_wrap=True)
         return EXIT_NO_VERDICT
+    if SECONDS_FILE not in run.files:
+        _write_seconds(folder, console)
     page = folder / REPORT_FILE
     try:
         ci_reports.write(verdict, folder, get_report_url(run.uid))
@@ -100,6 +104,19 @@ def fetch_report(
     finally:
         print_last_screen(console, Outcome(verdict, folder), verbose=verbose)
     return EXIT_CODES[verdict.verdict]
+
+
+def _write_seconds(folder: Path, console: Console) -> None:
+    """Makes the CSV of a run that an earlier release judged, or says why it cannot."""
+    # Imported late to keep start-up fast.
+    from faultlab_operator.judge.loaded_run import load_run
+    from faultlab_operator.report.seconds import format_seconds
+
+    try:
+        (folder / SECONDS_FILE).unlink(missing_ok=True)  # It would be another run's.
+        (folder / SECONDS_FILE).write_bytes(format_seconds(load_run(folder)))
+    except (ScenarioError, OSError) as error:
+        console.print(f"The folder has no {SECONDS_FILE}: {error}", markup=False)
 
 
 def _was_refused(run: RunSummary) -> bool:

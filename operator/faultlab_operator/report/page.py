@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from markupsafe import Markup
 
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
+from faultlab.contract.run_files import SECONDS_FILE
 from faultlab.contract.summary import Figure
 from faultlab.contract.web_ui import Change
 from faultlab_operator.common.formatting import format_history_time, format_term_suffix
@@ -97,6 +98,7 @@ def render_report(
         "proof": proof,
         "diagnostics": render_diagnostics(run, findings or Diagnosis(), time_axis, has_passed=has_passed),
         **_draw_load_charts(run, time_axis, buckets),
+        "seconds_file": SECONDS_FILE,
         "description": description,
         "statistics": list_statistics(verdict),
         "glossary": _build_glossary(run, verdict, description),

@@ -56,16 +56,22 @@ class Buckets:
         return self.start_s + (index + 0.5) * self.width_ms / 1000
 
 
-def bucket_operations(operations: Sequence[Operation], lost_writes: Iterable[Operation] = ()) -> Buckets:
+def bucket_operations(
+    operations: Sequence[Operation],
+    lost_writes: Iterable[Operation] = (),
+    *,
+    min_width_ms: int = BUCKET_MS,
+    max_buckets: int = MAX_BUCKETS,
+) -> Buckets:
     """Counts all operations by outcome in buckets of time, from the first invocation to the last completion.
 
-    Buckets widen so that there are about MAX_BUCKETS at most. `lost_writes` are also counted as `gone`.
+    Buckets widen so that there are about `max_buckets` at most. `lost_writes` are also counted as `gone`.
     """
     if not operations:
         return Buckets(0.0, ())
     start = operations[0].start // NS_PER_S * NS_PER_S
     end = compute_totals(operations).end_ns
-    width_ms = BUCKET_MS * ((end - start) // (BUCKET_MS * NS_PER_MS * MAX_BUCKETS) + 1)
+    width_ms = min_width_ms * ((end - start) // (min_width_ms * NS_PER_MS * max_buckets) + 1)
     width = width_ms * NS_PER_MS
     buckets = tuple(Bucket() for _ in range((end - start) // width + 1))
     counts = count_activity(operations)

@@ -30,43 +30,54 @@ LATENCY_HEIGHT: Final = 190
 
 
 @dataclass(slots=True)
-class _Column:
+class Column:
+    """The requests that began in one interval, and those that hung in it."""
+
     served: int = 0
     failed: int = 0
     hanging: int = 0
     latencies_ms: list[float] = field(default_factory=list)
 
 
+def find_requests_end_ns(run: RecordedRun) -> int:
+    """Returns the time up to which the judge counts requests. The run must have one."""
+    timeline = Timeline(run, find_fault_windows(run.record), read_load_changes(run.history))
+    return timeline.end_ns or run.operations[-1].start
+
+
+def bucket_requests(run: RecordedRun, window: Window, width_ns: int) -> list[Column]:
+    """Counts the window's requests in columns, classified as the judge does. The last may be cut short."""
+    columns = [Column() for _ in range(-((window.start_ns - window.end_ns) // width_ns))]
+    if not columns:
+        return columns
+    whole = Period((window,), window.end_ns)
+    for request in RequestClassifier(run.operations, run.record.scenario_spec).select(whole):
+        first, last = ((ns - window.start_ns) // width_ns for ns in (request.operation.start, request.end_ns))
+        for column in columns[first : first + 1]:
+            column.served += not request.problem
+            column.failed += request.failed
+            column.latencies_ms += [request.latency_ns / NS_PER_MS] * request.is_timed
+        if request.hung:
+            for column in columns[first : last + 1]:
+                column.hanging += 1
+    return columns
+
+
 class RequestCharts:
-    """A run's requests in columns of whole seconds, classified as the judge does."""
+    """A run's requests in columns of whole seconds."""
 
     def __init__(self, run: RecordedRun) -> None:
-        self._columns: list[_Column] = []
+        self._columns: list[Column] = []
         self._start_ns = 0
         self._width_ns = NS_PER_S
         if not run.operations:
             return
-        timeline = Timeline(run, find_fault_windows(run.record), read_load_changes(run.history))
         self._start_ns = run.operations[0].start
-        end_ns = timeline.end_ns or run.operations[-1].start
+        end_ns = find_requests_end_ns(run)
         self._width_ns *= max(1, ceil((end_ns - self._start_ns) / NS_PER_S / MAX_BUCKETS))
+        columns = bucket_requests(run, Window(self._start_ns, end_ns), self._width_ns)
         # A last column that is cut short would look like a drop in throughput.
-        self._columns = [_Column() for _ in range((end_ns - self._start_ns) // self._width_ns)]
-        if not self._columns:
-            return
-        whole = Period((Window(self._start_ns, end_ns),), end_ns)
-        for request in RequestClassifier(run.operations, run.record.scenario_spec).select(whole):
-            first, last = (self._to_column_index(ns) for ns in (request.operation.start, request.end_ns))
-            for column in self._columns[first : first + 1]:
-                column.served += not request.problem
-                column.failed += request.failed
-                column.latencies_ms += [request.latency_ns / NS_PER_MS] * request.is_timed
-            if request.hung:
-                for column in self._columns[first : last + 1]:
-                    column.hanging += 1
-
-    def _to_column_index(self, time_ns: int) -> int:
-        return (time_ns - self._start_ns) // self._width_ns
+        self._columns = columns[: (end_ns - self._start_ns) // self._width_ns]
 
     @property
     def highest(self) -> float:

@@ -23,6 +23,7 @@ from faultlab.contract.run_files import (
     LOGS_FILE,
     RESPONSES_FILE,
     RUN_FILE,
+    SECONDS_FILE,
     VERDICT_FILE,
 )
 from faultlab.masking.manifests import ManifestSecrets, omit_data_files
@@ -52,6 +53,7 @@ ARTIFACTS = (
     VERDICT_FILE,
     REPORT_FILE,
     REPLAY_FILE,
+    SECONDS_FILE,
     EVENTS_FILE,
     HISTORY_FILE,
     RUN_FILE,

@@ -16,6 +16,8 @@ from faultlab_cli.terminal.browser import can_open_browser
 
 from tests.support.sentences import assert_mentions
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied
+from tests.unit.operator.judge.sample import sample
+from tests.unit.operator.report.test_seconds import read_seconds
 
 VERDICT = {
     "verdict": "Fail",
@@ -94,6 +96,18 @@ def test_the_last_run_that_is_over_is_fetched_with_its_verdict(lab: Cluster, tmp
     assert code == 1
     assert "a read was stale" in text
     assert "aaaa2222" in (tmp_path / "out" / "report.html").read_text()
+
+
+def test_a_run_from_before_there_was_a_csv_gets_its_own(
+    lab: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sample(rate=10).write(tmp_path)
+    monkeypatch.setattr(reports, "check_folder", lambda _: None)
+    fetch(lab, tmp_path)
+    assert len(read_seconds(tmp_path)) == 26
+    (tmp_path / "run.json").unlink()
+    assert "has no seconds.csv" in fetch(lab, tmp_path)[1]
+    assert not (tmp_path / "seconds.csv").exists()
 
 
 def test_a_run_is_chosen_by_the_beginning_of_its_uid(lab: Cluster, tmp_path: Path) -> None:

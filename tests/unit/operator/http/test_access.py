@@ -129,7 +129,13 @@ async def test_anybody_watches_the_labs_own_load_but_does_not_change_it(
 ) -> None:
     _, loads = ports
     put_load(lab, "demo", POD_ADDRESS)
-    for path in ("", "assets/a-1.js", "stats/requests", "faultlab/timeline"):
+    for path in (
+        "",
+        "assets/a-1.js",
+        "stats/requests",
+        "stats/requests_full_history/csv",
+        "faultlab/timeline",
+    ):
         assert (await loads.get(f"/lab/demo-load/{path}")).status == 200
     pod.asked.clear()
     for path in ("stop", "swarm", "stats/reset", "faultlab/finish", "faultlab/history"):

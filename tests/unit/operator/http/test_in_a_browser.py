@@ -12,6 +12,7 @@ import msgspec
 import pytest
 import pytest_asyncio
 
+from faultlab.contract.load import LoadOffer
 from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab.contract.web_ui import Lab as LabDocument
@@ -23,6 +24,7 @@ from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report.comparison import JudgedRun
 
 from tests.support.comparison import render_comparison
+from tests.support.polling import until
 from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.pages_lab import TOKEN, WITH_TOKEN, Lab
 from tests.unit.operator.http.test_locust_proxy import put_load
@@ -86,7 +88,7 @@ async def test_the_index_says_when_the_lab_is_away(pages: HttpServers, chromium:
 
 
 async def test_a_report_works_under_its_policy_and_reaches_nothing(
-    lab: Lab, pages: HttpServers, chromium: Browser
+    lab: Lab, pages: HttpServers, chromium: Browser, tmp_path: Path
 ) -> None:
     path = lab.keep("run", "one")
     sample().write(path)
@@ -103,6 +105,14 @@ async def test_a_report_works_under_its_policy_and_reaches_nothing(
     assert chromium.complaints == []
     assert await chromium.run("window.origin") == "null"
     assert await chromium.run("fetch('/v1/runs').then(() => 'read', () => 'refused')") == "refused"
+
+    for name, address in (("served", ""), ("local", (path / "report.html").as_uri())):
+        if address:
+            await chromium.open(address)
+        await chromium.send("Page.setDownloadBehavior", behavior="allow", downloadPath=str(tmp_path / name))
+        await _press(chromium, "seconds.csv")
+        await until((tmp_path / name / "seconds.csv").exists)
+        assert (tmp_path / name / "seconds.csv").read_bytes() == (path / "seconds.csv").read_bytes()
 
 
 async def test_two_runs_are_played_by_one_hand_from_a_file(tmp_path: Path, chromium: Browser) -> None:
@@ -137,9 +147,23 @@ async def test_locusts_own_page_works_under_its_prefix(
     await chromium.until("document.body.innerText.includes('RUNNING')")
     counted = "+(document.body.innerText.match(/RPS\\s+([0-9.]+)/)?.[1] ?? 0)"
     await chromium.until(f"{counted} > 10")
-    await _press(chromium, "Edit")
-    await _press(chromium, "Update")
-    await chromium.until("performance.getEntriesByType('resource').some(e => e.name.endsWith('/swarm'))")
+    assert await chromium.run("document.title") == "demo · Locust"
+    assert await chromium.run("document.querySelector('header strong').innerText") == "demo"
+    offered = (
+        "fetch('faultlab/status').then(r => r.json()).then(r => `${r.usersWanted} ${r.offeredPerSecond}`)"
+    )
+    # The spec changes while the page is open. An edit of the other field must not undo that.
+    await _post(f"{base}/lab/demo-load/faultlab/offer", LoadOffer(users=4))
+    await _edit_rate(chromium, "fast")
+    await chromium.until(
+        "document.querySelector('[role=alert]:not([hidden])')?.innerText.includes('from 1 to')"
+    )
+    assert await chromium.run(offered) == "4 50"
+    await _edit_rate(chromium, "80")
+    await chromium.until(f"{offered}.then(text => text === '4 80')")
+    await chromium.until("!document.querySelector('[role=alert]:not([hidden])')")
+    await _press(chromium, "Download Data")
+    await chromium.until("!!document.querySelector('a[href$=\"requests_full_history/csv\"]')")
     await _press(chromium, "Charts")
     await chromium.until("document.querySelectorAll('canvas, svg').length > 3")
     await _press(chromium, "Stop")
@@ -151,6 +175,8 @@ async def test_locusts_own_page_works_under_its_prefix(
     tab = "document.querySelector('iframe').contentDocument"
     await chromium.until(f"{tab}?.body?.innerText?.includes('m-0 was elected')")
     await chromium.until(f"{tab}.querySelector('.failover .leader')?.innerText === 'New leader: m-0'")
+    assert "Rate 80/s" in await chromium.run(f"{tab}.querySelector('.failover ol').innerText")
+    assert "offered" in await chromium.run(f"{tab}.querySelector('.failover .legend').innerText")
     assert await chromium.run(f"{tab}.querySelector('nav a').href") == "http://lab.test/"
     await chromium.until(
         f"/m-0 [0-9]+ a second/.test({tab}.querySelector('canvas[aria-label*=m-0]')?.ariaLabel)"
@@ -173,7 +199,20 @@ async def _send_lab_events(url: str) -> None:
     now_ms = time.time_ns() // 1_000_000
     system = System(now_ms, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", members=(Member("m-0"),))
     elected = Mark(now_ms, "LeaderElected", "m-0 was elected", of=system.id, member="m-0")
-    update = LabUpdate((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/")
+    await _post(url, LabUpdate((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/"))
+
+
+async def _edit_rate(chromium: Browser, rate: str) -> None:
+    await chromium.until("!document.querySelector('form')")
+    await _press(chromium, "Edit")
+    field = "document.querySelector('form[data-filled] input[name=operationsPerSecond]')"
+    await chromium.until(f"{field}?.checkVisibility({{visibilityProperty: true}})")
+    await chromium.run(f"{field}.focus(), {field}.select()")
+    await chromium.send("Input.insertText", text=rate)
+    await _press(chromium, "Update")
+
+
+async def _post(url: str, update: LabUpdate | LoadOffer) -> None:
     async with (
         aiohttp.ClientSession(headers=WITH_TOKEN) as http,
         http.post(url, data=msgspec.json.encode(update)) as answer,

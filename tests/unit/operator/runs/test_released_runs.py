@@ -28,6 +28,7 @@ from faultlab_operator.runs.reading import read_record
 
 from tests.support.stored_runs import RELEASED_HOMES, read_without_summary
 from tests.unit.operator.judge.service_run import OK, service_run
+from tests.unit.operator.report.test_seconds import read_seconds
 
 RUNS = {
     # Its machine was too slow by today's rules.
@@ -103,6 +104,7 @@ def test_a_releases_runs_are_shown_replayed_judged_again_and_compared(release: s
         assert after.operations == before.operations
         assert {check.check for check in before.checks} <= {check.check for check in after.checks}
         assert (new / "run.json").read_bytes() == (old / "run.json").read_bytes()
+        assert sum(int(row["ok"]) for row in read_seconds(new)) > 0
         report = html.unescape((new / "report.html").read_text())
         assert all(text in report for text in (after.lesson.happened, *after.story))
 

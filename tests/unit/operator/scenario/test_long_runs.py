@@ -50,7 +50,8 @@ def test_a_run_on_disk_gets_the_same_verdict_and_replay(
     def judged() -> object:
         verdict = judge_directory(tmp_path)
         ticks = [change for change in build_replay(tmp_path).changes if type(change).__name__ == "Tick"]
-        return replace(verdict, ended_at="", checks=[replace(c, time_ms=0) for c in verdict.checks]), ticks
+        checks = [replace(c, time_ms=0) for c in verdict.checks]
+        return replace(verdict, ended_at="", checks=checks), ticks, (tmp_path / "seconds.csv").read_text()
 
     make().write(tmp_path)
     in_memory, messages = judged(), list[str]()

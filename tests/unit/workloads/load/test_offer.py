@@ -34,6 +34,16 @@ def test_arrivals_overdue_by_more_than_the_limit_are_given_up_and_counted() -> N
     assert schedule.missed == 39
 
 
+def test_arrivals_are_missed_while_all_users_are_stuck_but_not_while_the_load_is_stopped() -> None:
+    schedule = ArrivalSchedule(Arrival("constantRate", 10.0), workers=1)
+    schedule.take(0)
+    schedule.give_up_overdue(5 * SECOND)
+    assert schedule.missed == 39
+    schedule.pause()
+    schedule.give_up_overdue(60 * SECOND)
+    assert (schedule.take(70 * SECOND), schedule.missed) == (70 * SECOND, 39)
+
+
 def test_a_closed_loop_has_no_schedule() -> None:
     assert ArrivalSchedule(Arrival("closedLoop"), workers=1).take(123) is None
 

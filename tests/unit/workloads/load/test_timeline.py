@@ -47,6 +47,16 @@ def test_ticks_hold_what_was_answered_in_them_by_member() -> None:
     assert [tick.members for tick in ticker.take_completed()] == [{"m-0": (1, 0, 0)}]
 
 
+def test_missed_operations_are_spread_evenly_over_the_ticks_whenever_they_are_taken() -> None:
+    now_ms = 0
+    recorder = HistoryRecorder(None, worker=0, start_ns=0, clock=lambda: now_ms * 1_000_000)
+    ticker = Ticker(recorder, lambda: now_ms * 1_000_000, lambda: now_ms, lambda: 2 * now_ms)
+    ticks = []
+    for now_ms in (100, 620, 1190, 1760, 2000):  # noqa: B007
+        ticks += ticker.take_completed()
+    assert [tick.missed for tick in ticks] == [500] * 8
+
+
 def test_ticks_of_several_workers_are_added_and_none_is_waited_for_forever() -> None:
     ticks = TickAggregator(2)
     ticks.add([Tick(250, {"m-0": (1, 0, 0)}, 2.0, 3.0), Tick(500, {"m-0": (5, 0, 0)})])

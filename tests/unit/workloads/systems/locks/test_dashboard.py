@@ -107,6 +107,13 @@ def test_the_dashboard_counts_each_call_once_and_refuses_to_steer(tmp_path: Path
         assert page.get("/faultlab/timeline").json()["errors"][0]["error"] == "etcd write: stale"
         for path in ("/tasks", "/logs", "/exceptions", "/stats/report", "/stats/failures/csv"):
             assert page.get(path).status_code == 200, path
+        assert "<title>locks · Locust</title>" in page.get("/").text
+
+        def download_history() -> str:
+            send(ClientsReport("a", 2, [], 4))
+            return page.get("/stats/requests_full_history/csv").text
+
+        wait_until(download_history, holds=lambda table: ",etcd,acquire," in table)
 
         # A restarted client numbers its calls from 0 again.
         assert send(ClientsReport("a", 0, [acquired], 1, incarnation="second")) == 204
