@@ -8,9 +8,7 @@ import base64
 import re
 from typing import Final
 
-from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.locustfile.files import BadFiles, check_path
-from faultlab.contract.own_client import SPEAKS
 from faultlab_operator.errors import Blocked, NotFound
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.loads.locustfile import Locustfile
@@ -23,34 +21,16 @@ class CannotStart(Blocked):
     """The load lacks something that it needs to start. The message says what is missing, and what to do."""
 
 
-def describe_protocol_mismatch(has_client: bool, speaks_client: bool) -> str:
-    """Returns a message if only one of a load and its system is meant for a user's own client, else ""."""
-    if has_client and not speaks_client:
-        return f"a client is for a system with speaks: {SPEAKS} and a port: write these"
-    if speaks_client and not has_client:
-        return (
-            f"a system that speaks {SPEAKS} needs yours: write load.workload, and use `faultlab run --client "
-            "FILE`. `faultlab client new WORKLOAD` writes an example"
-        )
-    return ""
-
-
 def reword_for_field(message: str, field: str) -> str:
     """Replaces "locustfile" in a message by `field`, the spec field that holds the load's code."""
     return message if field == "locustfile" else re.sub(r"(?<![-\w])locustfile\b|Locust file", field, message)
 
 
-async def check_locustfile(kube: KubeClient, namespace: str, locustfile: Locustfile, speaks: str) -> None:
-    """Raises CannotStart unless the system's protocol allows a user's own code and the files are valid.
+async def check_locustfile(kube: KubeClient, namespace: str, locustfile: Locustfile) -> None:
+    """Raises CannotStart unless the files are valid.
 
     If the Locust file is in a ConfigMap, that ConfigMap and its key must exist.
     """
-    if speaks not in (*SERVICE_PROTOCOLS, SPEAKS):
-        raise CannotStart(
-            "NotAService",
-            "a locustfile is for a system that speaks http or tcp; stores are loaded by the lab's "
-            "own clients: leave locustfile out",
-        )
     _check_files(locustfile)
     if (reference := locustfile.config_map) is None:
         return

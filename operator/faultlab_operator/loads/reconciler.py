@@ -7,7 +7,6 @@ from typing import Any, Final
 from pydantic import ValidationError
 
 from faultlab.contract.load import FOLLOW_MEMBERS, LoadOffer, LoadProgress, LoadStatus
-from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
 from faultlab_kube.objects import get_annotations, get_status, has_ended
 from faultlab_operator.children.apply import ChildrenApplier
@@ -22,13 +21,9 @@ from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
 from faultlab_operator.errors import Blocked, MemberUnreachable, Refused
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.loads.own_code import (
-    check_locustfile,
-    describe_protocol_mismatch,
-    read_ca_certificates,
-    reword_for_field,
-)
+from faultlab_operator.loads.own_code import check_locustfile, read_ca_certificates, reword_for_field
 from faultlab_operator.loads.pod import SecretCopy, build_load_children, choose_scheduling, convert_arrival
+from faultlab_operator.loads.protocol import choose_protocol, describe_protocol_mismatch, list_endpoints
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
 from faultlab_operator.loads.secrets import copy_secrets, create_join_key
 from faultlab_operator.loads.standing import (
@@ -161,13 +156,12 @@ class LoadTestReconciler:
         ca = ""
         login = kind.clients.login(system)
         secrets = None
-        speaks = kind.clients.speaks(system)
-        problem = describe_protocol_mismatch(load.spec.client is not None, speaks == SPEAKS)
+        problem = describe_protocol_mismatch(load.spec, kind.clients.speaks(system))
         reason = "WrongProtocol"
         if not problem:
             try:
                 if (user_code := load.spec.own_code) is not None:
-                    await check_locustfile(kube, namespace, user_code, speaks)
+                    await check_locustfile(kube, namespace, user_code)
                 ca = "" if tls is None else await read_ca_certificates(kube, namespace, tls)
                 secrets = await copy_secrets(kube, load, login)
                 if load.spec.worker_pods:
@@ -215,10 +209,10 @@ class LoadTestReconciler:
         manifest = self._services.cache.get(system.kind_name, system.metadata.namespace, system.metadata.name)
         return build_load_children(
             load,
-            clients.endpoints(system),
+            list_endpoints(load.spec, system),
             int(load.metadata.uid.replace("-", "")[:12] or "1", 16),
             settings.image,
-            speaks=clients.speaks(system),
+            speaks=choose_protocol(load.spec, clients.speaks(system)),
             profile=clients.load_profile((manifest or {}).get("spec") or {}),
             tls=clients.tls(system),
             certificates=certificates,
@@ -447,7 +441,7 @@ class LoadTestReconciler:
         if not status.addresses or status.phase in ("finished", "failed"):
             return
         namespace = load.metadata.namespace
-        hosts = {member.name: member.host for member in SYSTEMS[system.kind_name].clients.endpoints(system)}
+        hosts = {member.name: member.host for member in list_endpoints(load.spec, system)}
         views = self._services.members.get_views(Key(system.kind_name, namespace, system.metadata.name))
         current = update_addresses(
             status.addresses, hosts, views, may_grow=FOLLOW_MEMBERS in load.metadata.annotations

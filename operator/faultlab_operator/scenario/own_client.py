@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from faultlab.contract.own_client import CLIENT_WORKLOADS, SPEAKS
+from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab_operator.judge.check_registry import get_check_name, get_declaration
 from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, explain_missing_client
-from faultlab_operator.loads.own_code import describe_protocol_mismatch
+from faultlab_operator.loads.protocol import describe_protocol_mismatch
 from faultlab_operator.scenario.resource import ScenarioSpec
 
 
@@ -26,15 +26,13 @@ def get_extra_final_read_s(spec: ScenarioSpec) -> float:
 
 
 def find_client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> Iterator[str]:
-    """Yields a message for each mismatch between the client, the system and the expectations.
+    """Yields a message for each mismatch between the user's code, the system and the expectations.
 
     `system` is the spec of the system under load, if that is known.
     """
     if spec.load is None:
         return
-    if system is not None and (
-        problem := describe_protocol_mismatch(has_client(spec), system.get("speaks") == SPEAKS)
-    ):
+    if system is not None and (problem := describe_protocol_mismatch(spec.load, system.get("speaks", ""))):
         yield problem
         return
     for index, entry in enumerate(spec.expect or ()):

@@ -208,6 +208,8 @@ class Clients(NamedTuple):
     """Returns the endpoints at which a load reaches the system, given its resource."""
     speaks: Callable[[Any], str] = lambda _: "faultlab"
     """Returns the client protocol of those endpoints; see `LoadConfig.speaks`."""
+    takes_locustfile: bool = False
+    """Whether a Locust file can load this store: stock clients can use it, at a Service of its name."""
     histories: Callable[[Mapping[str, Any]], tuple[str, ...]] | None = None
     """Returns the members that write their own history; None if no member does.
 

@@ -183,8 +183,9 @@ spec:
                     - name
                     type: object
                   locustfile:
-                    description: 'For a system that speaks http or tcp: your own Locust file. Without
-                      one, each user asks for /, or connects and hangs up.'
+                    description: Your own Locust file, for a system that speaks http or tcp, a RaftCluster
+                      or a ShardedStore. Without one, each user of a service asks for /, or connects and
+                      hangs up.
                     properties:
                       inline:
                         maxLength: 131072

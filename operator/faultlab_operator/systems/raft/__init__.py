@@ -32,7 +32,7 @@ SYSTEM: Final = System(
     resource=RaftCluster,
     reconciler=_create_reconciler,
     topology=Topology(members=_get_members, checksums=True, lies={"equivocate": prove_logs_differ}),
-    clients=Clients(endpoints=list_peer_addresses),
+    clients=Clients(endpoints=list_peer_addresses, takes_locustfile=True),
     checks=Checks((*CHECKS, *CLIENT_CHECKS)),
     display=Display(report_section=lambda run: add_forged_reads(run, build_report_section(run))),
 )

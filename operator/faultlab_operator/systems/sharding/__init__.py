@@ -89,7 +89,10 @@ SYSTEM: Final = System(
         shard_events=GroupLed.EVENTS,
     ),
     clients=Clients(
-        endpoints=list_node_addresses, speaks=lambda _: "sharded", shared_by_loads=find_shared_by_loads
+        endpoints=list_node_addresses,
+        speaks=lambda _: "sharded",
+        takes_locustfile=True,
+        shared_by_loads=find_shared_by_loads,
     ),
     checks=Checks(CHECKS, weak_reads=find_weak_reads_setting),
     display=Display(

@@ -10,6 +10,8 @@ from aiohttp import ClientSession, web
 from aiohttp.test_utils import TestServer
 
 from faultlab.contract.load import LoadConfig
+from faultlab.load.main import find_config_problem
+from faultlab.load.service.settings import build_host, list_members
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.loads.own_code import CannotStart, read_ca_certificates
 from faultlab_operator.loads.pod import build_load_children
@@ -161,15 +163,21 @@ async def test_a_standing_load_gets_a_new_pod_once_its_image_is_corrected(
 
 
 @pytest.mark.slow
-async def test_a_store_takes_no_locustfile(lab: Lab, members: list[Any]) -> None:
+async def test_a_locustfile_gets_the_service_and_the_members_of_a_raft_cluster(
+    lab: Lab, members: list[Any]
+) -> None:
     for member in members:
         member.leader = "demo-0"
     members[0].role = "leader"
-    lab.apply("RaftCluster", "demo", {})
+    lab.apply("RaftCluster", "demo", {"replicas": 3})
     system = {"kind": "RaftCluster", "name": "demo"}
     lab.apply("LoadTest", "mine", {"system": system, "locustfile": {"inline": "code"}})
-    await until(lambda: ready(lab).get("reason") == "NotAService")
-    assert lab.get("Pod", "mine-load") is None
+    await until(lambda: lab.get("Pod", "mine-load"))
+    data = lab.get("ConfigMap", "mine-load-config")["data"]
+    config = msgspec.json.decode(data["config.json"], type=LoadConfig)
+    assert find_config_problem(config) is None
+    assert build_host(config) == f"demo.{NAMESPACE}.svc:7000"
+    assert list_members(config) == [f"demo-{index}.demo.{NAMESPACE}.svc:7000" for index in range(3)]
 
 
 async def test_the_operator_follows_no_redirect_of_a_load() -> None:

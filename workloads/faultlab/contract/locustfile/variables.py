@@ -1,4 +1,4 @@
-"""The environment variables by which a load's pod gets its Secrets' values, packages and further files."""
+"""The environment variables by which a load's pod gets its Secrets' values, packages, files and members."""
 
 import json
 import os
@@ -11,6 +11,8 @@ FURTHER_FILES_VARIABLE: Final = "FAULTLAB_FURTHER_LOCUSTFILES"
 """Lists the Locust files that run beside the first, by their paths from its folder, one on each line."""
 LOGIN_VARIABLES: Final = {"username": "FAULTLAB_USERNAME", "password": "FAULTLAB_PASSWORD"}
 """The variable for each key of a login's Secret."""
+MEMBERS_VARIABLE: Final = "FAULTLAB_MEMBERS"
+"""Lists the members of the lab's store as HOST:PORT, separated by commas. It is not set for other systems."""
 INDEX_VARIABLE: Final = "PIP_INDEX_URL"
 """pip's own variable for the package index, whose URL may contain a login."""
 REQUIREMENTS_VARIABLE: Final = "FAULTLAB_REQUIREMENTS"

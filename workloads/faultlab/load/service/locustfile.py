@@ -39,7 +39,7 @@ from faultlab.load.service import (
 from faultlab.load.service.connection_probe import ConnectionProbe
 from faultlab.load.service.ending import LoadEnding
 from faultlab.load.service.errors import LocustfileError, UserCode
-from faultlab.load.service.settings import build_host
+from faultlab.load.service.settings import build_host, list_members
 from faultlab.load.service.user_classes import UserClassTracker
 from faultlab.load.service.user_log import UserLog, merge_reports
 from faultlab.load.service.worker import ServiceWorker
@@ -185,7 +185,7 @@ def _load_classes() -> dict[str, Any]:
     if CONFIG.locustfile is None:
         user = default_users.create_default_user_class(CONFIG, _take_turn)
         return {user.__name__: user}
-    own_settings.set_variables(CONFIG.locustfile, build_host(CONFIG))
+    own_settings.set_variables(CONFIG.locustfile, build_host(CONFIG), list_members(CONFIG))
     dead_peers.install(CONFIG.timeouts.longest_ms)
     response_times.watch_sleeps()
     os.environ[TIMEOUT_VARIABLE] = str(math.ceil(AUDIT_TIMEOUT_S))

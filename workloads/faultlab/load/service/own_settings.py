@@ -2,6 +2,7 @@
 
 import json
 import os
+from collections.abc import Sequence
 from itertools import product
 from pathlib import Path
 from typing import Final
@@ -15,6 +16,7 @@ from faultlab.contract.locustfile.settings import (
     BadSettings,
     read_settings,
 )
+from faultlab.contract.locustfile.variables import MEMBERS_VARIABLE
 from faultlab.load.service.errors import LocustfileError
 
 _ignored_names: Final[list[str]] = []
@@ -54,12 +56,14 @@ def write_config(locustfile: Locustfile, folders: list[Path], target: Path) -> N
     target.write_text("\n".join(lines), encoding="utf-8")
 
 
-def set_variables(locustfile: Locustfile, host: str) -> None:
+def set_variables(locustfile: Locustfile, host: str, members: Sequence[str]) -> None:
     """Sets the file's environment variables.
 
     Call it before the import, which may read them and build URLs from the host.
     """
     os.environ.update(locustfile.env)
+    if members:
+        os.environ[MEMBERS_VARIABLE] = ",".join(members)
     if os.environ.get(HOST_VARIABLE, host) != host:
         _ignored_names.append(HOST_VARIABLE)
     os.environ[HOST_VARIABLE] = host

@@ -4,6 +4,7 @@ from typing import Final
 
 from faultlab.contract.addresses import format_url_host
 from faultlab.contract.load import SERVICE_PROTOCOLS, Keys, LoadConfig, Mix
+from faultlab.contract.member import PeerAddress
 
 STOP_TIMEOUT_S: Final = 3
 """How long a user that is being stopped may take to end its task."""
@@ -11,11 +12,19 @@ STOP_TIMEOUT_S: Final = 3
 
 def build_host(config: LoadConfig) -> str:
     """Returns Locust's `host`: a URL for HTTP, and otherwise NAME:PORT."""
-    service = config.members[0]
-    address = f"{format_url_host(service.host)}:{service.client_port}"
+    address = _format_address(config.members[0])
     if config.speaks != "http":
         return address
     return f"{'https' if config.ca_file else 'http'}://{address}"
+
+
+def list_members(config: LoadConfig) -> list[str]:
+    """Returns the members behind the Service as NAME:PORT. Only the lab's stores have them."""
+    return [_format_address(member) for member in config.members[1:]]
+
+
+def _format_address(member: PeerAddress) -> str:
+    return f"{format_url_host(member.host)}:{member.client_port}"
 
 
 def find_config_problem(config: LoadConfig) -> str | None:
