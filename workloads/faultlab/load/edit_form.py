@@ -9,10 +9,10 @@ from typing import Any, Final
 from flask import Flask, Response, jsonify, request
 from locust.env import Environment
 
+from faultlab.contract.limit import MAX_RATE
 from faultlab.contract.load import MAX_USERS_PER_PROCESS, LoadConfig
 from faultlab.load.coordinator import Coordinator
 
-MAX_RATE: Final = 100_000
 RATE: Final = "operations_per_second"
 """The name of the form's field."""
 
@@ -27,7 +27,7 @@ def extend_edit_form(
 
     def add_argument(parser: ArgumentParser, **_: Any) -> None:
         """Locust builds its parser anew for each view of the page, so the default is the current rate."""
-        if coordinator.base_rate is not None:
+        if coordinator.base_rate is not None and config.find_limit is None:
             hint = "before the shape multiplies it" if config.shape else "of all users together"
             parser.add_argument(f"--{RATE}", default=coordinator.base_rate, help=hint)
 
@@ -41,6 +41,8 @@ def extend_edit_form(
             return f"the number of users must be a whole number from {processes} to {most:,}"
         if not has_rate():
             return None
+        if config.find_limit is not None:
+            return "this load searches for the highest rate, and sets the rate itself"
         if coordinator.base_rate is None:
             return "this load is a closed loop, in which the users set the rate; for a rate, set spec.arrival"
         if coordinator.phase in ("finishing", "finished", "failed"):

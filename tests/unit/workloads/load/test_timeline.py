@@ -24,7 +24,7 @@ def _changes(update: TimelineUpdate) -> list[Change]:
 def test_ticks_hold_what_was_answered_in_them_by_member() -> None:
     now_ms = 1000
     recorder = HistoryRecorder(None, worker=0, start_ns=0, clock=lambda: now_ms * 1_000_000)
-    ticker = Ticker(recorder, lambda: now_ms * 1_000_000, lambda: 50_000 + now_ms)
+    ticker = Ticker(recorder, lambda: now_ms * 1_000_000, lambda: 50_000 + now_ms, lambda: 0)
     write, cas = Invocation("write", "k", "1"), Invocation("cas", "k", ["1", "2"])
     done = [
         (1010, write, "ok", "m-0", None),
@@ -59,10 +59,10 @@ def test_missed_operations_are_spread_evenly_over_the_ticks_whenever_they_are_ta
 
 def test_ticks_of_several_workers_are_added_and_none_is_waited_for_forever() -> None:
     ticks = TickAggregator(2)
-    ticks.add([Tick(250, {"m-0": (1, 0, 0)}, 2.0, 3.0), Tick(500, {"m-0": (5, 0, 0)})])
+    ticks.add([Tick(250, {"m-0": (1, 0, 0)}, 2.0, 3.0, 10), Tick(500, {"m-0": (5, 0, 0)})])
     assert ticks.take_completed(600) == []
-    ticks.add([Tick(250, {"m-0": (1, 2, 0), "m-1": (0, 0, 4)}, 1.0, 9.0)])
-    assert ticks.take_completed(600) == [Tick(250, {"m-0": (2, 2, 0), "m-1": (0, 0, 4)}, 2.0, 9.0)]
+    ticks.add([Tick(250, {"m-0": (1, 2, 0), "m-1": (0, 0, 4)}, 1.0, 9.0, 20)])
+    assert ticks.take_completed(600) == [Tick(250, {"m-0": (2, 2, 0), "m-1": (0, 0, 4)}, 2.0, 9.0, 30)]
     assert ticks.take_completed(500 + TIMEOUT_MS) == [Tick(500, {"m-0": (5, 0, 0)})]
     ticks.add([Tick(500, {"m-0": (7, 0, 0)})])
     assert ticks.take_completed(10_000) == []

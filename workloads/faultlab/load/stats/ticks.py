@@ -47,7 +47,7 @@ class Ticker:
         recorder: HistoryRecorder,
         clock: Callable[[], int],
         wall_ms: Callable[[], int],
-        count_missed: Callable[[], int] = lambda: 0,
+        count_missed: Callable[[], int],
     ) -> None:
         self._count_missed = count_missed
         self._reported_missed = 0
