@@ -11,6 +11,7 @@ Beside Locust's own routes on LOCUST_PORT, a load pod serves these. `may_serve` 
 - `GET /faultlab/history`: the history so far as NDJSON, time-ordered; complete once `finished`. Whatever
   changed the load while it ran is recorded in it as well, as an `info` of the process `nemesis` whose value
   is a `LoadChange`. A service's history ends with a report on its users: see `faultlab.contract.users`.
+- `GET /faultlab/form`: the current users and rate, for the Edit form of the page.
 - `GET /faultlab/responses`: a list of `ResponseSample`, which is empty until the load has ended.
 - `GET /faultlab/log`: the masked log of a load with the user's own client; 404 for other loads.
 - `POST /faultlab/lab`, `GET /faultlab/timeline`: what the Faults tab of the page shows (`load_timeline`).
@@ -413,7 +414,7 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
     """The line that caused a `heldUp` change, if its `by` is `file`."""
     old_rate: float | None = None
     new_rate: float | None = None
-    """Operations per second, for a `rate` by `lab`, `spec` or `page`. None for a closed loop."""
+    """Operations per second, for a `rate`. None for a closed loop."""
 
     @property
     def from_outside(self) -> bool:

@@ -509,9 +509,8 @@ class Coordinator(Generic[WorkerT]):
                 gevent.spawn(self._start_users, users)
             return
         if should_record:
-            self._change_log.record(
-                "rate", "plan", f"was changed from {_format_rate(before)} to {_format_rate(self.rate)}"
-            )
+            description = f"was changed from {_format_rate(before)} to {_format_rate(self.rate)}"
+            self._change_log.record("rate", "plan", description, (before, self.rate))
         self._publish()
 
     def end(self, why: str) -> None:
