@@ -103,7 +103,7 @@ def render_report(
         "statistics": list_statistics(verdict),
         "glossary": _build_glossary(run, verdict, description),
         "parts": [(part.name, part.expected, part.why, part.happened) for part in verdict.parts],
-        "lanes": "" if run.record.is_request_load else draw_role_lanes(run, time_axis),
+        "lanes": draw_role_lanes(run, time_axis) if run.record.has_roles else "",
         "resource_usage": render_usage_charts(run, time_axis),
         "heat_maps": render_heat_maps(verdict.heat_maps, time_axis),
         "tables": sections.render_tables((*verdict.tables, *build_traffic_tables(verdict))),
@@ -207,7 +207,7 @@ def build_time_axis(run: RecordedRun, buckets: Buckets) -> TimeAxis:
             for event in run.events
             if is_election(event) and event.time_ns is not None and event.time_ns >= start * NS_PER_S
         ]
-    left = compute_left_margin(() if record.is_request_load else _list_all_members(run))
+    left = compute_left_margin(_list_all_members(run) if record.has_roles else ())
     zero = TimeAxis.zero
     if run.operations:
         # Clients need a while to start, on a busy machine many seconds.

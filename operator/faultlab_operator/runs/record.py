@@ -247,6 +247,12 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         """The declaration of the kind of the system under load. None without a load or a known kind."""
         return SYSTEMS.get(self.kinds.get(self.system_under_load, ""))
 
+    @property
+    def has_roles(self) -> bool:
+        """Whether the members have roles, as a store's do under any load. A service's pods have none."""
+        system = self.loaded_system
+        return not self.is_request_load or (system is not None and system.clients.takes_locustfile)
+
     def get_system_spec(self, system: str) -> dict[str, Any]:
         """Returns the system's spec as it ran, or an empty dict if the record does not have it."""
         name = system.rpartition("/")[2]
