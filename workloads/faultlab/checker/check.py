@@ -28,6 +28,7 @@ from faultlab.checker.window import Window, find_window
 from faultlab.contract.locks import CONTENTS, LOST, WAIT
 from faultlab.history.buckets import GroupedBuckets
 from faultlab.history.events import Event
+from faultlab.history.gaps import TimedGap, collect_nemesis_events, cut_at_gaps, explain_undecided, find_gaps
 from faultlab.history.operations import Operation, pair_events, stream_operations
 from faultlab.history.table import StoredHistory
 from faultlab.text import format_count, pluralize
@@ -85,6 +86,7 @@ def check(
 
     The verdict is `unknown` if time or memory runs out. It is also `unknown` if the times are too coarse,
     that is, if there is an order only when events with equal times are taken out of the order of their lines.
+    A history with a gap is `invalid` if it is so before the gap, and otherwise `unknown`.
 
     Raises UnknownModelError, and HistoryError if the history is not well formed or contains operations that
     the model does not know.
@@ -100,13 +102,16 @@ def check(
             return CheckResult(
                 "valid", model, *proven, _measure_elapsed_ms(started), _describe_valid(model, *proven)
             )
-    operations = _pair_operations(
+    operations, gaps = _pair_operations(
         events, _NON_LOCK_OPERATIONS if isinstance(implementation, MutexModel | FencedMutexModel) else ()
     )
     count = operations.sizes.total() if isinstance(operations, GroupedBuckets) else len(operations)
     if time_limit_s is None:
         time_limit_s = 60 + int(_SECONDS_PER_OPERATION * count)
     deadline = started + time_limit_s
+    if gaps:
+        complete = cut_at_gaps(operations, gaps)
+        operations = GroupedBuckets(complete) if isinstance(operations, GroupedBuckets) else list(complete)
     if isinstance(operations, GroupedBuckets):
         searched = search_on_disk(implementation, operations, deadline, memory_limit_mb << 20, cores)
     else:
@@ -124,6 +129,8 @@ def check(
         return build_result("unknown", f"out of memory: more than {memory_limit_mb} MiB, {where}")
     if finding.kind != "ordered":
         return build_result("unknown", f"out of time after {round(time_limit_s, 2):g} s, {where}")
+    if gaps:
+        return build_result("unknown", explain_undecided(gaps))
     if finding.coarse:
         return build_result("unknown", _TOO_COARSE.format(", ".join(finding.coarse[:5])))
     message = _describe_valid(model, count, keys)
@@ -155,18 +162,23 @@ def _buffer_if_short(events: Iterable[Event]) -> Iterable[Event]:
     return chain(iter(head), stream) if len(head) > MAX_IN_MEMORY_EVENTS else head
 
 
-def _pair_operations(events: Iterable[Event], ignore: Collection[str]) -> list[Operation] | GroupedBuckets:
-    """Pairs the events into operations: a list if the events are in memory, and otherwise buckets on disk.
+def _pair_operations(
+    events: Iterable[Event], ignore: Collection[str]
+) -> tuple[list[Operation] | GroupedBuckets, list[TimedGap]]:
+    """Returns the operations and the gaps. The operations are a list if the events are in memory, and
+    otherwise buckets on disk.
 
     Without `ignore`, a stored history gives its existing buckets, or raises its error if it is malformed.
     """
     if isinstance(events, StoredHistory) and not ignore:
         if events.malformed is not None:
             raise events.malformed
-        return events.operations.keyed
+        return events.operations.keyed, find_gaps(events.nemesis)
     if isinstance(events, Sequence):
-        return pair_events(events, ignore=ignore)
-    return GroupedBuckets(stream_operations(events, ignore=ignore))
+        return pair_events(events, ignore=ignore), find_gaps(events)
+    nemesis: list[Event] = []
+    operations = GroupedBuckets(stream_operations(collect_nemesis_events(events, nemesis), ignore=ignore))
+    return operations, find_gaps(nemesis)
 
 
 def _build_invalid_result(

@@ -8,8 +8,10 @@ processes was first. A history that has no linearization in this order is invali
 lines. This assumes more, and perhaps too much. A history that has a linearization even in this order is
 valid.
 
-Between the two lie histories that are undecidable, because their times are too coarse. With several keys some
-of them are invalid after all: one key may have an order only if a process was first, and another only if it
+Between the two lie histories of two kinds. If the times are merely too coarse, a better clock would decide, so
+the history is undecidable. If they state their uncertainty, as those of several machines do, it is valid: it
+has a linearization that the clocks allow, and no recording can show more. With several keys some of these
+histories are invalid after all: one key may have an order only if a process was first, and another only if it
 was not. Keys are checked one by one, so this is not detected.
 """
 
@@ -27,7 +29,7 @@ def tighten_uncertain_times(operations: Sequence[Operation]) -> Sequence[Operati
     Each start is raised to the process's previous start, and each end lowered to its next end. That assumes
     only that the operations came one after the other. `operations` are in the order of their invocations.
     """
-    if not _is_uncertain(operations):
+    if not is_uncertain(operations):
         return operations
     result = list(operations)
     starts: dict[int | str, int] = {}
@@ -55,10 +57,10 @@ def tighten_uncertain_times(operations: Sequence[Operation]) -> Sequence[Operati
 def has_ambiguous_times(operations: Sequence[Operation]) -> bool:
     """Returns whether times are equal or uncertain, so that line order may imply more than is certain."""
     starts = {operation.start for operation in operations}
-    return not starts.isdisjoint([operation.end for operation in operations]) or _is_uncertain(operations)
+    return not starts.isdisjoint([operation.end for operation in operations]) or is_uncertain(operations)
 
 
-def _is_uncertain(operations: Sequence[Operation]) -> bool:
+def is_uncertain(operations: Sequence[Operation]) -> bool:
     """Returns whether any operation's times were widened by an uncertainty."""
     return [operation.widened for operation in operations].count((0, 0)) < len(operations)
 

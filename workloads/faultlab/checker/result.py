@@ -13,8 +13,8 @@ class CheckResult(msgspec.Struct, frozen=True, rename="camel"):
     """The result of `check`: `valid` if every key's operations have an order, `invalid` if those of `key`
     have none.
 
-    `unknown` means that time or memory ran out, or that the times are too coarse to say which process came
-    first. `message` says which, and for which key.
+    `unknown` means that time or memory ran out, that the times are too coarse to say which process came
+    first, or that the history has a gap. `message` says which, and for which key.
 
         from pathlib import Path
         from faultlab.checker import check

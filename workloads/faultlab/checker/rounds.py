@@ -8,7 +8,7 @@ from typing import Literal, NamedTuple
 
 from faultlab.checker.models.base import Model, RegisterModel, Search
 from faultlab.checker.models.mixed import MixedModel
-from faultlab.checker.order import count_overlaps, has_ambiguous_times, rank_by_line_order
+from faultlab.checker.order import count_overlaps, has_ambiguous_times, is_uncertain, rank_by_line_order
 from faultlab.checker.search.witness import register_has_order
 from faultlab.history.operations import Operation
 
@@ -42,7 +42,7 @@ class SearchOutcome(NamedTuple):
 class _PartitionTask:
     """The search of one partition, which is created when the partition is first reached.
 
-    If times are too coarse to say who came first, line order is tried first, and then the certain order.
+    If times are too coarse or uncertain to say who came first, line order is tried first, and then the certain order.
     """
 
     index: int
@@ -125,9 +125,10 @@ def _advance_search(
         verdict = task.search.run(budget, deadline)
     if verdict is False and task.by_lines:
         task.by_lines = False
-        task.doubtful = True
         if _OVERLAP_BYTES * count_overlaps(task.operations) > memory_limit:
+            task.doubtful = True
             return True
+        task.doubtful = not is_uncertain(task.operations)
         task.search = model.search(task.operations)
         verdict = task.search.run(budget, deadline)
     return verdict

@@ -9,6 +9,7 @@ Within a process, the order of events is the order of lines. Between processes, 
 first, and the order of lines only breaks ties.
 """
 
+import math
 from collections.abc import Container, Iterable, Iterator
 from operator import attrgetter
 from typing import Any, Literal
@@ -100,6 +101,18 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True,
         return self.f not in READS
 
     @property
+    def invoked(self) -> int:
+        """When the client sent the operation, as recorded. Durations count from here, not from `start`."""
+        return self.start + self.widened[0]
+
+    @property
+    def latest_start(self) -> float:
+        """A time by which the operation had certainly begun."""
+        if not any(self.widened):
+            return self.start
+        return math.inf if self.end is None else self.end
+
+    @property
     def completed(self) -> int | None:
         """When the client learned the outcome or gave up; None if the history ends before that."""
         return self.given_up if self.end is None else self.end - self.widened[1]
@@ -107,7 +120,8 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True,
     @property
     def due(self) -> int:
         """When the operation should have started. Its latency counts from this time."""
-        return self.start if self.intended is None else min(self.intended, self.start)
+        invoked = self.start + self.widened[0]
+        return invoked if self.intended is None else min(self.intended, invoked)
 
     @property
     def latency(self) -> int | None:
@@ -139,6 +153,8 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
     """
     open_invocations: dict[int | str, tuple[int, Event]] = {}
     last_time: dict[int | str, int] = {}
+    last_start: dict[int | str, int] = {}
+    """The latest widened start of each process, from the first uncertain invocation on."""
     retired_at: dict[int | str, int] = {}
     watchers: dict[int | str, int] = {}
     """Processes with an `info` before any invocation, and the number of that event."""
@@ -172,6 +188,13 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
                 problem = (f"the process's info at event {watchers[process]} completes nothing: the line "
                            "that invoked its operation is missing")  # fmt: skip
                 break
+            if event.uncertainty_ns or last_start:
+                # A growing uncertainty must not move an operation before its process's previous one.
+                start = now - event.uncertainty_ns
+                if start < last_start.get(process, start):
+                    start = last_start[process]
+                    event = msgspec.structs.replace(event, uncertainty_ns=now - start)
+                last_start[process] = start
             open_invocations[process] = (number, event)
             continue
         if process not in open_invocations:

@@ -16,7 +16,8 @@ from typing import Any, TypeVar, cast, overload
 
 from faultlab.history.buckets import GroupedBuckets, split_into_batches
 from faultlab.history.events import Event, HistoryError
-from faultlab.history.operations import NEMESIS, Operation, stream_operations
+from faultlab.history.gaps import collect_nemesis_events
+from faultlab.history.operations import Operation, stream_operations
 from faultlab.history.parallel import count_usable_cores
 from faultlab.history.progress import report_progress
 from faultlab.history.reading import read_events
@@ -151,18 +152,11 @@ class StoredHistory:
     def _pair_until_malformed(self, events: Iterable[Event]) -> Iterator[Operation]:
         """Yields operations until an event cannot be paired, and keeps that error in `malformed`."""
         try:
-            yield from stream_operations(self._collect_nemesis_events(events))
+            yield from stream_operations(collect_nemesis_events(events, self.nemesis))
         except HistoryError as error:
             if error.event is None:
                 raise
             self.malformed = error
-
-    def _collect_nemesis_events(self, events: Iterable[Event]) -> Iterator[Event]:
-        """Yields all events, and meanwhile appends those of the nemesis to `nemesis`."""
-        for event in events:
-            if event.process == NEMESIS:
-                self.nemesis.append(event)
-            yield event
 
 
 def select_started_between(

@@ -24,8 +24,9 @@ from faultlab.checker.result import CheckResult, Verdict
 from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.history import limits
 from faultlab.history.events import Event, HistoryError
+from faultlab.history.gaps import collect_nemesis_events, cut_at_gaps, explain_undecided, find_gaps
 from faultlab.history.keyed import extract_keys
-from faultlab.history.operations import NEMESIS, READS, Operation, pair_events
+from faultlab.history.operations import READS, Operation, pair_events
 from faultlab.text import format_count
 
 SETTLE_S: Final = 1.0
@@ -224,21 +225,24 @@ def enforce_event_limit(events: Iterable[Event], consistency: str) -> Iterator[E
 def check_events(
     events: Iterable[Event], consistency: str, *, time_limit_s: float = 60, settle_s: float = SETTLE_S
 ) -> ConsistencyResult:
-    """Like `check_consistency`, for a stream of events. The nemesis's events show when the faults ended."""
+    """Like `check_consistency`, for a stream of events. The nemesis's events show when the faults ended.
+
+    A history with a gap is `invalid` if it is so before the gap, and otherwise `unknown`.
+    """
     get_model(consistency)
     nemesis: list[Event] = []
-
-    def collect_nemesis_events() -> Iterator[Event]:
-        for event in enforce_event_limit(events, consistency):
-            if event.process == NEMESIS:
-                nemesis.append(event)
-            yield event
-
-    operations = extract_keys(pair_events(collect_nemesis_events()))
-    return check_consistency(
-        operations,
+    stream = collect_nemesis_events(enforce_event_limit(events, consistency), nemesis)
+    operations = extract_keys(pair_events(stream))
+    gaps = find_gaps(nemesis)
+    result = check_consistency(
+        list(cut_at_gaps(operations, gaps)) if gaps else operations,
         consistency,
         time_limit_s=time_limit_s,
         healed_ns=find_heal_time(nemesis),
         settle_s=settle_s,
+    )
+    if not gaps or result.result == "invalid":
+        return result
+    return msgspec.structs.replace(
+        result, result="unknown", operations=len(operations), message=explain_undecided(gaps)
     )

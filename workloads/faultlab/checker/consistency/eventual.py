@@ -8,6 +8,7 @@ from typing import Any
 from faultlab.checker.consistency.result import Undecided, Violation
 from faultlab.checker.consistency.steps import describe_operation, get_session, list_steps
 from faultlab.checker.values import freeze
+from faultlab.contract.gaps import GAP
 from faultlab.contract.own_client import CLIENT_PROBLEM, FINAL_READS
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
@@ -26,7 +27,7 @@ def find_heal_time(nemesis: Iterable[Event]) -> float:
     kills = False
     for event in nemesis:
         kills |= event.f == "kill"
-        if event.f not in ("load", CLIENT_PROBLEM, FINAL_READS):
+        if event.f not in ("load", CLIENT_PROBLEM, FINAL_READS, GAP):
             # `start` begins a partition, except in tests that kill processes and start them again.
             healed_ns = event.time if _HEALS.match(event.f) or (kills and event.f == "start") else math.inf
     return healed_ns
@@ -67,7 +68,7 @@ def _collect_writes(operations: Sequence[Operation]) -> tuple[dict[str, set[str]
         for f, key, _ in list_steps(operation):
             if f != "r":
                 written.setdefault(key, set()).add(f)
-                last_ns = max(last_ns, operation.completed or operation.start)
+                last_ns = max(last_ns, operation.end or operation.completed or operation.start)
     return written, last_ns
 
 

@@ -1,7 +1,7 @@
 """The part of `faultlab check` that is about isolation levels."""
 
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Final
@@ -22,8 +22,10 @@ from faultlab.checker.isolation.reading import is_too_long, read_regular_file
 from faultlab.checker.isolation.related import NEXT_WEAKER_LEVEL, RELATED, add_related_levels
 from faultlab.checker.isolation.result import IsolationResult
 from faultlab.checker.isolation.transactions import from_operations
+from faultlab.checker.result import Verdict
 from faultlab.garbage_collector import pause_garbage_collector
 from faultlab.history.events import Event
+from faultlab.history.gaps import TimedGap, collect_nemesis_events, cut_at_gaps, explain_undecided, find_gaps
 from faultlab.history.keyed import extract_keys
 from faultlab.history.operations import NEMESIS, pair_events
 from faultlab.history.reading import HistoryReader
@@ -56,22 +58,39 @@ def check_file(
             )  # The missing model comes first.
         raise build_too_many_events_error(checked)
     transactions = read_regular_file(path) if is_file else None
+    gaps: list[TimedGap] = []
     if transactions is None:
-        stream = enforce_event_limit(events, checked)
+        nemesis: list[Event] = []
+        stream = collect_nemesis_events(enforce_event_limit(events, checked), nemesis)
         operations = pair_events(_require_transactions(stream) if model is None else stream)
-        transactions = from_operations(extract_keys(operations))
+        gaps = find_gaps(nemesis)
+        transactions = from_operations(cut_at_gaps(extract_keys(operations), gaps))
     else:
         events.has_success = "ok" in transactions.outcomes
     for key in transactions.keys:
         if model in MODELS and key.function not in ("", MODELS[model]):
             raise CheckerError(f"the writes to {key.name} are not those of {model}: omit --model")
     if level != ALL:
-        return check_transactions(transactions, SPELLINGS[level], False, started, time_limit_s)
+        result = check_transactions(transactions, SPELLINGS[level], False, started, time_limit_s)
+        return _allow_for_gaps(result, gaps)
     deadline = time.monotonic() + time_limit_s
     result = check_transactions(transactions, LEVELS[DEFAULT], True, started, time_limit_s)
     result = add_related_levels(result, transactions, deadline)
     elapsed_ms = round((time.monotonic() - started) * 1000, 3)
-    return msgspec.structs.replace(result, consistency=ALL, elapsed_ms=elapsed_ms)
+    return _allow_for_gaps(msgspec.structs.replace(result, consistency=ALL, elapsed_ms=elapsed_ms), gaps)
+
+
+def _allow_for_gaps(result: IsolationResult, gaps: Sequence[TimedGap]) -> IsolationResult:
+    """Turns the result for the part before any gap into that of the whole: only violations stand."""
+    if not gaps:
+        return result
+    message = explain_undecided(gaps)
+    doubts = {name: message for name, verdict in result.levels.items() if verdict != "invalid"}
+    unknown: dict[str, Verdict] = dict.fromkeys(doubts, "unknown")
+    result = msgspec.structs.replace(result, levels={**result.levels, **unknown}, doubts=doubts)
+    if result.result == "invalid":
+        return result
+    return msgspec.structs.replace(result, result="unknown", message=message)
 
 
 def _require_transactions(events: Iterable[Event]) -> Iterator[Event]:

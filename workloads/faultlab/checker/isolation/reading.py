@@ -12,6 +12,7 @@ from typing import Any, Literal
 import msgspec
 
 from faultlab.checker.isolation.transactions import Transactions
+from faultlab.contract.gaps import GAP
 from faultlab.history import limits
 from faultlab.history.events import Event, EventType, HistoryError
 from faultlab.history.formats import iter_numbered_lines
@@ -32,6 +33,7 @@ class _Line(msgspec.Struct, rename="camel", gc=False):
 
 class _Process(msgspec.Struct):
     process: int | str
+    f: Any = None
 
 
 def is_too_long(path: Path) -> bool:
@@ -113,7 +115,8 @@ def _read_transactions(path: Path) -> Transactions:
             try:
                 line = decode(text)
             except msgspec.ValidationError:
-                if msgspec.json.decode(text, type=_Process).process != NEMESIS:
+                other = msgspec.json.decode(text, type=_Process)
+                if other.process != NEMESIS or other.f == GAP:
                     raise
                 continue
             process = line.process

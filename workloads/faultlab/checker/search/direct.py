@@ -1,8 +1,9 @@
 """Proves an ordinary history of registers valid straight from its events.
 
 Pairing, validating and partitioning cost several times as much as finding an easy order, so this does all
-three in one loop. If times never decrease from line to line, the order of lines can replace them. On anything
-unusual it gives up, and the general path decides or reports the error.
+three in one loop. If times never decrease from line to line, the order of lines can replace them, and any
+uncertainty only allows more orders. On anything unusual it gives up, and the general path decides or reports
+the error.
 
 Most operations are *alone*: nothing else on their key is open meanwhile. They have only one possible order,
 so they are applied at once, and a run of them is recorded as one write of the value that it leaves. Any order
@@ -20,6 +21,7 @@ from msgspec.structs import replace
 from faultlab.checker.search.witness import accesses_have_order
 from faultlab.checker.search.zones import NO_VALUE, Access
 from faultlab.checker.values import are_equal, freeze
+from faultlab.contract.gaps import GAP
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS
 
@@ -105,7 +107,7 @@ def _apply_events(
     need: Hashable
     make: Hashable
     for event in chain(events, _time_out_open_operations(opened, events)):
-        if event.time < now or event.uncertainty_ns:
+        if event.time < now or event.uncertainty_ns < 0:
             return None
         now = event.time
         process = event.process
@@ -125,7 +127,7 @@ def _apply_events(
         # A completion closes it. Its `start` is 0 if it was alone.
         register = opened.pop(process, None)
         if register is None:
-            if process != NEMESIS:
+            if process != NEMESIS or event.f == GAP:
                 return None
             opened[process] = None
             continue
