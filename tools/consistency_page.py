@@ -33,7 +33,7 @@ def check_run(run: RecordedRun, model: str) -> str:
     """Checks one run against one model."""
     if model == "linearizable":
         return check(run.history, "mixed").result
-    return run_consistency_check(run, time.monotonic() + 120, None, model).result
+    return run_consistency_check(run, time.monotonic() + 120, model).result
 
 
 def draw_diagram(signs: Mapping[str, Mapping[str, str | None]]) -> str:

@@ -51,7 +51,7 @@ class Activity:
         """
         latencies: defaultdict[int, int] = defaultdict(int)
         for op in operations:
-            start = op.start
+            start = op.start + op.widened[0]
             end = op.end
             intended = op.intended
             self.invoked[op.member].add(start // TICK_NS)

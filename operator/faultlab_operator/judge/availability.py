@@ -147,6 +147,15 @@ def measure_outage(outage: Window, reason: str) -> MeasuredDuration:
     return MeasuredDuration(outage.length_ns / NS_PER_MS, reason, outage=outage)
 
 
+def measure_clock_error_ms(operations: Sequence[Operation], outage: Window) -> float:
+    """Returns how far uncertain clocks may have moved the writes at an outage's ends, in all."""
+    error_ns = 0
+    for time_ns in (outage.start_ns, outage.end_ns):
+        near = select_active_between(operations, time_ns, time_ns)
+        error_ns += max((op.widened[1] for op in near if op.completed == time_ns), default=0)
+    return error_ns / NS_PER_MS
+
+
 def _measure_failover_by_member(
     writes: Mapping[str | None, Sequence[int]], injected_ns: int
 ) -> MeasuredDuration:

@@ -1,12 +1,16 @@
 """The judge's third step: writes the story, the summary and the tables of a run whose verdict is decided."""
 
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from itertools import chain
 
 from msgspec import UNSET
 
-from faultlab.contract.run import OperationCounts, VerdictDocument
+from faultlab.contract.run import GapRecord, OperationCounts, VerdictDocument
+from faultlab.history.gaps import TimedGap
 from faultlab.history.totals import compute_totals
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.limit import build_limit_table
 from faultlab_operator.common.times import format_time, parse_wall_ns
 from faultlab_operator.judge.decision import Decision
@@ -24,7 +28,7 @@ from faultlab_operator.judge.summary.compose import compose_summary, strip_onset
 from faultlab_operator.judge.summary.figures import rank_figures
 from faultlab_operator.judge.summary.outcome import is_demonstrated_anomaly, select_failures
 from faultlab_operator.judge.traffic import build_traffic_notes
-from faultlab_operator.judge.validity import failed_to_start, timed_out_before_faults
+from faultlab_operator.judge.validity import MAX_LINES, failed_to_start, timed_out_before_faults
 from faultlab_operator.runs.record import RunRecord
 
 
@@ -39,6 +43,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
     # A run that does not count cannot show that a setting prevented anything.
     prevented = build_prevention_notes(checks) if decision.is_valid else ()
     notes = (
+        *_build_gap_notes(run.recorded_gaps),
         *build_unready_notes(record, subject.unready),
         *build_traffic_notes(record),
         *build_power_off_notes(record),
@@ -109,12 +114,23 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         ),
         service=description.service,
         aborted=record.abort_reason,
+        gaps=tuple(GapRecord(gap.pod, gap.time_ns) for gap in run.recorded_gaps) or UNSET,
         cpu=cpu,
         traffic=record.traffic,
         lesson=summary,
         limit=record.limit or UNSET,
         timed_out_before_faults=timed_out_before_faults(record) if failed_to_start(record) else UNSET,
     )
+
+
+def _build_gap_notes(gaps: Sequence[TimedGap]) -> list[str]:
+    """Returns a note on the first gaps, for whoever reads the figures."""
+    if not gaps:
+        return []
+    first = [f"{gap.pod} after {format_history_time(gap.time_ns)}" for gap in gaps[:MAX_LINES]]
+    if len(gaps) > MAX_LINES:
+        first.append(f"{len(gaps) - MAX_LINES} more")
+    return [f"The history and the figures lack the operations of {join_names(first)}."]
 
 
 def _list_reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:

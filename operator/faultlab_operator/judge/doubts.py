@@ -47,6 +47,15 @@ HISTORY_INCOMPLETE: Final = Doubt(
     remedy="read the log of the load's pod, and run it again",
     invalidates=True,
 )
+HISTORY_GAP: Final = Doubt(
+    name="historyGap",
+    condition="A pod that recorded operations was lost, and a check is undecided. A violation from before "
+    "the gap is still a Fail.",
+    template="{gap}, because that pod was lost: {remedy}",
+    remedy="keep faults away from the clients' pods and their nodes, or find out what ended the pod with "
+    "`kubectl get events`, and run it again",
+    invalidates=False,
+)
 
 # Did the fault hit what serves?
 

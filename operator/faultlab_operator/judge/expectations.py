@@ -5,6 +5,7 @@ for what was proven.
 """
 
 from collections.abc import Collection, Iterable, Sequence
+from functools import partial
 
 import msgspec
 
@@ -19,6 +20,7 @@ from faultlab_operator.judge.check_registry import (
     get_declaration,
 )
 from faultlab_operator.judge.checks.context import CheckContext
+from faultlab_operator.judge.checks.gaps import decide_despite_gaps, is_load_complete
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -73,21 +75,32 @@ def _run_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord | None
     """Returns the result of the entry's check, whatever the entry expects of it; None for ALWAYS_CHECKED."""
     name = get_check_name(entry)
     if name in CHECKS:
-        return _run_rule(msgspec.structs.replace(entry, check=name), findings)
+        entry = msgspec.structs.replace(entry, check=name)
+        is_beyond_gaps = partial(CHECKS[name].by.is_beyond_gaps, entry, findings)
+        return decide_despite_gaps(CHECKS[name], findings, partial(_run_rule, entry), is_beyond_gaps)
     if name in findings.invariants:
         invariant = findings.invariants[name]
         record = invariant.merge_all() if entry.of is None else invariant.merge_component(entry.of)
         assert record is not None, "an invariant is listed only if some system has it"
         return record
     if name in findings.measured.system_measurements:
-        record = _check_measure_limit(entry, findings.measured.system_measurements[name])
-        operations = findings.measured.run.operations
-        if record.result == "fail" and operations and SYSTEM_MEASURES[name].by.is_timed:
-            under_load = [Window(operations[0].start, operations[-1].start)]
-            if findings.starvation.disturbs(under_load):
-                return findings.starvation.excuse(record, under_load, "under load")
-        return record
+        is_beyond_gaps = partial(is_load_complete, entry, findings)
+        return decide_despite_gaps(
+            SYSTEM_MEASURES[name], findings, partial(_run_measure, entry), is_beyond_gaps
+        )
     return None
+
+
+def _run_measure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Returns the result of one of `SYSTEM_MEASURES`, which is `unknown` if a busy machine explains it."""
+    name = get_check_name(entry)
+    record = _check_measure_limit(entry, findings.measured.system_measurements[name])
+    operations = findings.measured.run.operations
+    if record.result == "fail" and operations and SYSTEM_MEASURES[name].by.is_timed:
+        under_load = [Window(operations[0].start, operations[-1].start)]
+        if findings.starvation.disturbs(under_load):
+            return findings.starvation.excuse(record, under_load, "under load")
+    return record
 
 
 def _run_rule(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:

@@ -15,8 +15,9 @@ import msgspec
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event
+from faultlab.history.gaps import TimedGap
 from faultlab.text import join_names
-from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record
+from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record, make_unknown_for_gap
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.judge.windows import FaultWindow
@@ -90,7 +91,7 @@ class JudgedSystem(NamedTuple):
 
 
 def check_invariants(
-    systems: Iterable[JudgedSystem], history: Iterable[Event], judge: Judge
+    systems: Iterable[JudgedSystem], history: Iterable[Event], judge: Judge, gaps: Sequence[TimedGap] = ()
 ) -> dict[str, InvariantResult]:
     """Checks every invariant for each system and component, and returns the results by the invariant's name.
 
@@ -107,7 +108,11 @@ def check_invariants(
             )
             for invariant, check in invariants.items():
                 result = _check_events(check, part_events)
-                if check.by.again is not None:
+                if check.by.again is not None and gaps:
+                    result = _check_events(check, check.by.select_certain(part_events, gaps))
+                    if result.result != "fail":
+                        result = make_unknown_for_gap(result, gaps)
+                elif check.by.again is not None:
                     result = _combine_events_and_history(
                         result, check.by.again(part_history, judge), check.by
                     )

@@ -15,7 +15,6 @@ from faultlab.contract.summary import Damage
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation
 from faultlab.history.parallel import count_usable_cores
-from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.systems.damage import counted_damage
 
@@ -54,13 +53,11 @@ class HistoryChecks:
     """The setting that allows stale reads, as a manifest would write it. Empty if reads must not be stale."""
     checker: Checker
     deadline: float
-    gap_ns: int | None = None
-    """The time from which operations may be missing. Only a violation before that time is proof."""
 
     @cached_property
     def linearizable(self) -> CheckRecord:
         """The result of checking each key as a register with compare-and-set, a list or a counter."""
-        return self._check_up_to_gap("linearizable", MODEL, "")
+        return self._check("linearizable", MODEL, "")
 
     @cached_property
     def promised_consistency(self) -> CheckRecord:
@@ -71,28 +68,11 @@ class HistoryChecks:
         """
         if not self.weak_reads:
             return self.linearizable
-        return self._check_up_to_gap("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
+        return self._check("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
 
     def check_subset(self, events: Iterable[Event], model: str) -> CheckRecord:
         """Checks part of the history against another model, and returns a record named after the model."""
-        return replace(self, events=events)._check_up_to_gap(model, model, "")
-
-    def _check_up_to_gap(self, name: str, model: str, note: str) -> CheckRecord:
-        """Checks the history against a consistency model, up to where operations may be missing.
-
-        If there is such a gap (`gap_ns`), the result is `fail` or `unknown`, and never `pass`.
-        """
-        if self.gap_ns is None:
-            return self._check(name, model, note)
-        complete = (event for event in self.events if event.time < self.gap_ns)
-        record = replace(self, events=complete)._check(name, model, note)
-        if record.result == "fail":
-            return record
-        message = (
-            f"no violation was found up to {self.gap_ns / NS_PER_S:.1f} s; after that a load worker's "
-            "operations may be missing from the history, so the rest proves nothing"
-        )
-        return CheckRecord(name, "unknown", record.operations, record.time_ms, message)
+        return replace(self, events=events)._check(model, model, "")
 
     def _check(self, name: str, model: str, note: str) -> CheckRecord:
         """Checks the history against this model, and returns a record whose message begins with `note`.

@@ -1,18 +1,25 @@
 """Loads a run's directory for the judge, the report and comparisons."""
 
-from collections.abc import Iterable, Sequence
+import dataclasses
+import math
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import chain
 from pathlib import Path
 
 from msgspec.structs import replace
 
+from faultlab.contract.gaps import GAP, Gap
+from faultlab.contract.load import PROCESSES_PER_WORKER
 from faultlab.contract.run import RunEvent
 from faultlab.history.events import Event, HistoryError
-from faultlab.history.operations import Operation, pair_events
+from faultlab.history.gaps import TimedGap, cut_at_gaps, find_gaps
+from faultlab.history.operations import NEMESIS, Operation, pair_events
 from faultlab.history.reading import read_events
 from faultlab.history.table import (
     OperationList,
+    OperationTable,
     StoredHistory,
 )
 from faultlab.history.totals import Totals, compute_totals
@@ -25,6 +32,7 @@ from faultlab_operator.judge.lost_writes import (
     LossPoint,
     OverwrittenMiss,
     Staleness,
+    allow_for_gaps,
     check_durability,
     measure_staleness,
 )
@@ -51,6 +59,17 @@ MAX_REPLICA_LAG_NS = 2 * NS_PER_S
 
 
 @dataclass(frozen=True)
+class _ExtendedHistory:
+    """A history with one more event. It can be read repeatedly, without being held in memory."""
+
+    history: Iterable[Event]
+    last: Event
+
+    def __iter__(self) -> Iterator[Event]:
+        return chain(self.history, [self.last])
+
+
+@dataclass(frozen=True)
 class RecordedRun:
     """The contents of a run's directory."""
 
@@ -67,6 +86,51 @@ class RecordedRun:
     logs: Sequence[ContainerLog] = ()
     withheld_logs: Sequence[WithheldLogs] = ()
     """Both are read only for `workResumes` and `errorsStop`. A verdict must not quote the logs."""
+
+    @cached_property
+    def recorded_gaps(self) -> list[TimedGap]:
+        """The gaps that the history itself marks, the earliest first."""
+        return find_gaps(self.history.nemesis if isinstance(self.history, StoredHistory) else self.history)
+
+    @cached_property
+    def history_with_gaps(self) -> Iterable[Event]:
+        """The history, with a gap added if it is the unfinished history of several processes.
+
+        Each worker writes its own file through a buffer, so a worker that is killed loses its last operations
+        while the others go on and read what it wrote. Up to the last event of the shortest file nothing is
+        missing. The merge of several pods' histories marks its gaps itself.
+        """
+        load = self.record.scenario_spec.load
+        if self.record.history_complete or load.workers == 1 or load.worker_pods or not self.operations:
+            return self.history
+        last_ns = {
+            event.process // PROCESSES_PER_WORKER: event.time
+            for event in self.history
+            if isinstance(event.process, int)
+        }
+        time_ns = min(last_ns.get(worker, 0) for worker in range(load.workers))
+        return _ExtendedHistory(
+            self.history, Event(NEMESIS, "info", GAP, None, Gap("a load worker"), time_ns)
+        )
+
+    @cached_property
+    def gaps(self) -> list[TimedGap]:
+        """The gaps of `history_with_gaps`, the earliest first."""
+        history = self.history_with_gaps
+        return self.recorded_gaps if history is self.history else find_gaps(history)
+
+    @cached_property
+    def complete_until_ns(self) -> float:
+        """The time before which every operation is known with its completion; infinity without a gap."""
+        if not self.gaps:
+            return math.inf
+        never_completed = (operation.start for operation in self.operations if operation.completion is None)
+        return min(self.gaps[0].time_ns, next(never_completed, math.inf))
+
+    def cut_at_gaps(self) -> "RecordedRun":
+        """Returns the run with its operations as they stood at the first gap."""
+        store = OperationTable if isinstance(self.operations, OperationTable) else OperationList
+        return dataclasses.replace(self, operations=store(cut_at_gaps(self.operations, self.gaps)))
 
     @cached_property
     def rival_leaders(self) -> tuple[str, ...]:
@@ -104,9 +168,10 @@ class RecordedRun:
         if self.rival_leaders or not self.record.has_load or self.record.is_request_load:
             return DurabilityResult(0, [], 0, 0)
         if self.contents is not None:
-            return self.contents.durability
+            return allow_for_gaps(self.contents.durability, self.gaps)
         lag_ns = MAX_REPLICA_LAG_NS if self.record.weak_reads else 0
-        return check_durability(self.operations, lag_ns, list(self.loss_points.values()))
+        result = check_durability(self.operations, lag_ns, list(self.loss_points.values()))
+        return allow_for_gaps(result, self.gaps)
 
     @property
     def staleness(self) -> Staleness:

@@ -1,11 +1,10 @@
 """The judge's first step: what happened in a run, whether or not that is good. Pure."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from faultlab.contract.load import PROCESSES_PER_WORKER, LoadChange
+from faultlab.contract.load import LoadChange
 from faultlab.contract.run import RunEvent
-from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab.history.table import exclude_operations
 from faultlab_operator.common.times import parse_wall_ns
@@ -72,8 +71,6 @@ class Measurements:
     load_changes: Sequence[LoadChange]
     baseline: Window
     """The last seconds in which the load ran undisturbed."""
-    gap_ns: int | None
-    """The time from which the history may lack operations. None if it is complete."""
     useful_operations: Sequence[Operation]
     """The operations without the writes that helped nobody: lost ones, and those refused on purpose."""
     durability: DurabilityChecks
@@ -113,7 +110,6 @@ def measure(run: RecordedRun) -> Measurements:
         injected_ns=min((parse_wall_ns(fault.onset) for fault in record.faults if fault.onset), default=None),
         load_changes=changes,
         baseline=find_steady_window(faults, run.operations, changes, find_first_system_change_ns(record)),
-        gap_ns=_find_first_gap_ns(record, run.history),
         useful_operations=exclude_operations(run.operations, useless_writes),
         durability=DurabilityChecks(run, [fault.window for fault in faults]),
         elections=_collect_elections(run, under_load),
@@ -133,21 +129,3 @@ def _collect_elections(run: RecordedRun, section: ReportSection) -> Elections:
     members = {*record.members.get(record.system_under_load, ()), *replaced}
     events = tuple(event for event in run.events if is_election(event) and event.subject in members)
     return Elections(events, several_leaders=False)
-
-
-def _find_first_gap_ns(record: RunRecord, history: Iterable[Event]) -> int | None:
-    """Returns the time from which operations may be missing between recorded ones; None if none can be.
-
-    Each worker writes its own file through a buffer, so a worker that is killed loses its last operations
-    while the others go on and read what it wrote. Up to the last event of the shortest file nothing is
-    missing.
-    """
-    workers = record.scenario_spec.load.workers
-    if record.history_complete or workers == 1:
-        return None
-    last_ns = {
-        event.process // PROCESSES_PER_WORKER: event.time
-        for event in history
-        if isinstance(event.process, int)
-    }
-    return min(last_ns.get(worker, 0) for worker in range(workers))

@@ -83,6 +83,7 @@ class Load(msgspec.Struct, frozen=True, rename="camel"):
 
     users: int = 20
     workers: int = 1
+    worker_pods: int | None = None
     arrival: Arrival = Arrival()
     operation_timeout: str = "1s"
     retries: bool = True

@@ -12,11 +12,20 @@ from typing import Generic, Literal, NamedTuple, TypeVar
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure, Unit
 from faultlab.history.events import Event
+from faultlab.history.gaps import TimedGap
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.system_run import SystemRun
 
 ByT = TypeVar("ByT", covariant=True)
 OtherT = TypeVar("OtherT")
+
+DespiteGap = Literal["nothing", "earlierViolation", "anyViolation", "anyResult"]
+"""Which results of a check stand if the history has a gap. All others become unknown.
+
+- `earlierViolation`: the check sees only the operations up to the gap, and a violation among them stands.
+- `anyViolation`: it sees all recorded operations, and no further operation could explain a violation.
+- `anyResult`: it does not depend on the operations.
+"""
 
 Judge = Callable[[Sequence[Event], str], CheckRecord]
 """Checks a history against one of the checker's models."""
@@ -80,6 +89,8 @@ class Invariant(NamedTuple):
 
     The check is then omitted unless the scenario expects it. Empty if every run exercises the invariant.
     """
+    select_certain: Callable[[Sequence[RunEvent], Sequence[TimedGap]], Sequence[RunEvent]] = lambda _, __: ()
+    """Selects the events that prove a violation although the history, which `again` needs, has a gap."""
 
 
 class OfHistory(NamedTuple):
@@ -145,6 +156,8 @@ class Check(Generic[ByT]):
     """The fields of an entry of `expect` that a healthy system meets, for the reference."""
     depends_on_cpu: bool = False
     """Whether a busy machine can spoil the result, so that the run must watch for that."""
+    despite_gap: DespiteGap = "nothing"
+    """Which results stand if the history has a gap. An `Invariant` has `select_certain` instead."""
 
     rule: str = ""
     """Why a violation is a failure, in a sentence or two. `faultlab find` prints it with a finding."""

@@ -8,9 +8,9 @@ processes was first. A history that has no linearization in this order is invali
 lines. This assumes more, and perhaps too much. A history that has a linearization even in this order is
 valid.
 
-Between the two lie histories of two kinds. If the times are merely too coarse, a better clock would decide, so
-the history is undecidable. If they state their uncertainty, as those of several machines do, it is valid: it
-has a linearization that the clocks allow, and no recording can show more. With several keys some of these
+Between the two lie histories of two kinds. If the times are merely too coarse, a better clock would decide,
+so the history is undecidable. If they state their uncertainty, as those of several machines do, it is valid:
+it has a linearization that the clocks allow, and no recording can show more. With several keys some of these
 histories are invalid after all: one key may have an order only if a process was first, and another only if it
 was not. Keys are checked one by one, so this is not detected.
 """

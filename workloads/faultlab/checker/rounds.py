@@ -42,7 +42,8 @@ class SearchOutcome(NamedTuple):
 class _PartitionTask:
     """The search of one partition, which is created when the partition is first reached.
 
-    If times are too coarse or uncertain to say who came first, line order is tried first, and then the certain order.
+    If times are too coarse or uncertain to say who came first, line order is tried first, and then the
+    certain order.
     """
 
     index: int

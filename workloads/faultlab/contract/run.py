@@ -438,6 +438,13 @@ class ServiceRecord(msgspec.Struct, frozen=True, rename="camel"):
     """Empty if not measured."""
 
 
+class GapRecord(msgspec.Struct, frozen=True, rename="camel"):
+    """A lost pod, whose operations the history lacks from `time_ns` on."""
+
+    pod: str
+    time_ns: int
+
+
 class VerdictDocument(msgspec.Struct, frozen=True, rename="camel", kw_only=True):
     """`verdict.json`."""
 
@@ -506,6 +513,8 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel", kw_only=True)
     """An upper bound of the failover. Set only if writes were too sparse for `failover_ms`."""
     limit: Limit | msgspec.UnsetType = msgspec.UNSET
     """The result of the load's search for the highest rate. Only present if one began."""
+    gaps: tuple[GapRecord, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The gaps in the history, the earliest first. Only present if there are any."""
     format: int = RUN_FORMAT
     """Not the first field, because the command recognizes its own files by how they begin."""
 

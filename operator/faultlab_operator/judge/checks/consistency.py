@@ -4,12 +4,14 @@ import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import Final, Literal, NamedTuple
 
 from faultlab.checker.consistency import CONSISTENCY_MODELS, ConsistencyResult, check_consistency
 from faultlab.checker.consistency.steps import describe_operation, get_session, is_transaction
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.summary import Damage, Figure
+from faultlab.history.limits import MAX_EVENTS_IN_MEMORY
 from faultlab.history.operations import Operation
 from faultlab.text import format_count
 from faultlab_operator.judge.checks.outcomes import INCOMPLETE_HISTORY, make_unknown
@@ -209,20 +211,23 @@ STOP_AT_FIRST_PROOF: Final = frozenset(
 """The checks whose damage is dated by a single instance, however many there are."""
 
 
-def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None, model: str) -> CheckRecord:
+def run_consistency_check(run: RecordedRun, deadline: float, model: str) -> CheckRecord:
     """Checks the run's history against a consistency model.
 
-    `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing. Raises
-    HistoryError if the history is malformed.
+    `deadline` is a value of `time.monotonic()`. Raises HistoryError if the history is malformed.
     """
     if not run.operations or run.record.load_started_at is None:
         return make_unknown(model, "there is no history")
-    if gap_ns is not None or not run.record.history_complete:
+    if not run.record.history_complete:
         return make_unknown(model, INCOMPLETE_HISTORY)
     limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
     run.require_well_formed()
     healed_ns = _find_last_heal_ns(run.record)
-    outcome = check_consistency(run.operations, model, time_limit_s=limit_s, healed_ns=healed_ns)
+    operations = run.operations
+    if len(operations) <= MAX_EVENTS_IN_MEMORY:  # A longer history is too much for any model with sessions.
+        # Uncertain starts may be out of a session's order, which only the lines have.
+        operations = sorted(operations, key=attrgetter("index"))
+    outcome = check_consistency(operations, model, time_limit_s=limit_s, healed_ns=healed_ns)
     evidence = build_cycle_evidence(outcome.anomaly, outcome.window, outcome.cycle, outcome.premises)
     result = _RESULTS.get(outcome.result) or "unknown"
     count = MODEL_CHECKS[model].by.read_count

@@ -6,7 +6,6 @@ from faultlab.contract.run import CheckRecord
 from faultlab.text import join_names
 from faultlab_operator.judge.checks.context import CheckContext
 from faultlab_operator.judge.checks.outcomes import (
-    INCOMPLETE_HISTORY,
     convert_outcome_to_record,
     make_unknown,
 )
@@ -40,6 +39,7 @@ CONTENT_CHECKS: Final = {
             violated="the store returned values that nobody had written",
             anomaly="unexpectedValues",
             workloads=_COLLECTION_WORKLOADS,
+            despite_gap="earlierViolation",
             by=ContentsRule(
                 "value was read but never written",
                 "values were read but never written",
@@ -53,6 +53,7 @@ CONTENT_CHECKS: Final = {
             violated="values appeared more than once",
             anomaly="duplicatedValues",
             workloads=_COLLECTION_WORKLOADS,
+            despite_gap="anyViolation",
             by=ContentsRule("value appeared more than once", "values appeared more than once"),
         ),
         Check(
@@ -63,6 +64,7 @@ CONTENT_CHECKS: Final = {
             violated="offsets held different messages",
             anomaly="offsetReused",
             workloads=("log",),
+            despite_gap="anyViolation",
             by=ContentsRule("message took another's offset", "messages took the offsets of others"),
         ),
         Check(
@@ -73,6 +75,7 @@ CONTENT_CHECKS: Final = {
             violated="operations skipped messages or went back",
             anomaly="logOutOfOrder",
             workloads=("log",),
+            despite_gap="anyViolation",
             by=ContentsRule(
                 "operation skipped a message or went back",
                 "operations skipped messages or went back",
@@ -88,11 +91,7 @@ def explain_missing_client(check: Check[ContentsRule]) -> str:
 
 
 def run_content_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
-    """Returns the record of one of `CONTENT_CHECKS`, which is `unknown` without the user's own client.
-
-    The result is also `unknown` if there is a `gap_ns`, from which operations may be missing, such as the
-    write of a value that was read.
-    """
+    """Returns the record of one of `CONTENT_CHECKS`, which is `unknown` without the user's own client."""
     name = str(entry.check)
     check = CONTENT_CHECKS[name]
     run = findings.measured.run
@@ -100,8 +99,6 @@ def run_content_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord
         return make_unknown(name, explain_missing_client(check), exercised=False)
     violations = run.contents.violations.get(name)
     rule = check.by
-    if findings.measured.gap_ns is not None:
-        return make_unknown(name, INCOMPLETE_HISTORY)
     if violations is None:
         return convert_outcome_to_record(check, CheckOutcome(run.contents.checked), 0.0, "operation", None)
     damage = counted_damage(violations.total, rule.singular, rule.plural, [violations.proof[-1].start])

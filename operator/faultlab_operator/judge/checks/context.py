@@ -1,13 +1,16 @@
 """How the judge decides a check: the function of an `ExpectationRule` reads a run's `CheckContext`."""
 
+import copy
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.judge.availability import MeasuredDuration
 from faultlab_operator.judge.causality.check import EventOrders
 from faultlab_operator.judge.figures.bounds import FigureChecks
-from faultlab_operator.judge.invariants import check_invariants
+from faultlab_operator.judge.invariants import check_invariants, iter_system_runs
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.steady.state import SteadyState
@@ -36,11 +39,24 @@ class CheckContext:
         self.steady_state = steady_state
         self.deadline = deadline
         self.audits = audits
-        self.history = HistoryChecks(run.history, run.record.weak_reads, checker, deadline, measured.gap_ns)
-        self.invariants = check_invariants(measured.systems, run.history, self.history.check_subset)
+        self.history = HistoryChecks(run.history_with_gaps, run.record.weak_reads, checker, deadline)
+        self.invariants = check_invariants(measured.systems, run.history, self.history.check_subset, run.gaps)
         self.starvation = steady_state.starvation
         self.figures = FigureChecks(run, self.starvation)
         self.orders = EventOrders([system.run for system in measured.systems])
+
+    @cached_property
+    def before_gaps(self) -> "CheckContext":
+        """A copy whose run, durability and systems have only the operations up to the first gap."""
+        run = self.measured.run.cut_at_gaps()
+        cut = copy.copy(self)
+        cut.measured = replace(
+            self.measured,
+            run=run,
+            durability=replace(self.measured.durability, run=run),
+            systems=list(iter_system_runs(run, self.measured.faults)),
+        )
+        return cut
 
 
 class ExpectationRule(NamedTuple):
@@ -60,3 +76,5 @@ class ExpectationRule(NamedTuple):
     """Whether a pass becomes unknown if the run was aborted."""
     is_implied: Callable[[CheckContext], bool] | None = None
     """Returns whether a run gets the check even if its scenario does not name it."""
+    is_beyond_gaps: Callable[[ExpectEntry, CheckContext, CheckRecord], bool] = lambda *_: False
+    """Returns whether this run's gaps cannot change a result that `Check.despite_gap` does not cover."""

@@ -5,6 +5,7 @@ a module of its own, as `steady/false_rejections.py` does. Nothing else lists th
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Final
 
 import msgspec
@@ -14,11 +15,17 @@ from faultlab.contract.summary import Damage, Figure
 from faultlab_operator.common.formatting import format_duration, format_milliseconds, format_term_suffix
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_wall_ns
 from faultlab_operator.faults import FAULT_CHECKS
-from faultlab_operator.judge.availability import MeasuredDuration, Window
+from faultlab_operator.judge.availability import MeasuredDuration, Window, measure_clock_error_ms
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD
 from faultlab_operator.judge.checks.consistency import MODEL_CHECKS, run_consistency_check
 from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_check
 from faultlab_operator.judge.checks.context import CheckContext, ExpectationRule
+from faultlab_operator.judge.checks.gaps import (
+    are_writes_complete,
+    is_duration_beyond_gaps,
+    is_figure_beyond_gaps,
+    is_load_complete,
+)
 from faultlab_operator.judge.checks.highest_rate import HIGHEST_RATE_CHECK
 from faultlab_operator.judge.checks.isolation import ISOLATION_CHECKS, run_isolation_check
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS, run_level_check
@@ -47,7 +54,7 @@ from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.errors import SpecError
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
-from faultlab_operator.systems.checks import Check, OfHistory
+from faultlab_operator.systems.checks import Check, DespiteGap, OfHistory
 from faultlab_operator.systems.damage import counted_damage, sample_onsets
 
 MIN_ELECTION_DELAY_NS: Final = 300 * NS_PER_MS
@@ -76,19 +83,17 @@ def _check_reads_fresh(_entry: ExpectEntry, findings: CheckContext) -> CheckReco
 
 def _check_consistency_model(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Checks the history against the entry's consistency model, within the judge's deadline."""
-    measured = findings.measured
-    return run_consistency_check(measured.run, findings.deadline, measured.gap_ns, str(entry.check))
+    return run_consistency_check(findings.measured.run, findings.deadline, str(entry.check))
 
 
 def _check_isolation_anomaly(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Searches the run's transactions for the isolation anomaly that the entry is about."""
-    return run_isolation_check(findings.measured.run, findings.measured.gap_ns, str(entry.check))
+    return run_isolation_check(findings.measured.run, str(entry.check))
 
 
 def _check_isolation_level(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Checks the run's transactions against the entry's isolation level, within the judge's deadline."""
-    measured = findings.measured
-    return run_level_check(measured.run, findings.deadline, measured.gap_ns, str(entry.check))
+    return run_level_check(findings.measured.run, findings.deadline, str(entry.check))
 
 
 def _check_figure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
@@ -164,7 +169,8 @@ def _check_leader_unchanged(entry: ExpectEntry, findings: CheckContext) -> Check
 def _check_duration_limit(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Checks a measured duration, such as the failover, against the entry's `atMost`.
 
-    The result is unknown if sparse writes or a busy machine leave it open whether the limit was exceeded.
+    The result is unknown if sparse writes, uncertain clocks or a busy machine leave it open whether the limit
+    was exceeded.
     """
     name = str(entry.check)
     measure = findings.times[name]
@@ -174,6 +180,12 @@ def _check_duration_limit(entry: ExpectEntry, findings: CheckContext) -> CheckRe
     except ValueError as error:
         raise SpecError(f"expect {name} needs atMost: {error}") from error
     expected = f"at most {format_milliseconds(limit.ms)} expected"
+    if measure.outage is not None:
+        error_ms = measure_clock_error_ms(findings.measured.run.operations, measure.outage)
+        outage_ms = measure.outage.length_ns / NS_PER_MS
+        if abs(outage_ms - limit.ms) < error_ms:
+            doubt = f"{format_milliseconds(outage_ms)}, but the clocks may be {error_ms:,.1f} ms off"
+            return make_unknown(name, f"{doubt}; {expected}")
     if measure.longer_than_ms is not None and measure.longer_than_ms > limit.ms:
         damage = _make_duration_damage(f"{prefix} longer than", measure.longer_than_ms, measure)
         return CheckRecord(name, "fail", 0, 0.0, f"{measure.reason}; {expected}", damage=damage)
@@ -214,9 +226,14 @@ def _make_duration_damage(prefix: str, length_ms: float, measure: MeasuredDurati
     )
 
 
-def _decide_all(checks: Mapping[str, Check[Any]], rule: ExpectationRule) -> list[Check[ExpectationRule]]:
-    """Returns a family of checks, each with the same rule."""
-    return [check.with_decider(rule) for check in checks.values()]
+def _decide_all(
+    checks: Mapping[str, Check[Any]], rule: ExpectationRule, despite_gap: DespiteGap | None = None
+) -> list[Check[ExpectationRule]]:
+    """Returns a family of checks, each with the same rule and, if it is given, the same `despite_gap`."""
+    return [
+        replace(check.with_decider(rule), despite_gap=despite_gap or check.despite_gap)
+        for check in checks.values()
+    ]
 
 
 HISTORY_RULE: Final = ExpectationRule(run_system_check, safety=True)
@@ -230,6 +247,7 @@ _DECLARED: Final = (
         violated="clients got answers that cannot be correct",
         anomaly="nonLinearizable",
         workloads=("register",),
+        despite_gap="anyViolation",
         by=ExpectationRule(_check_linearizable, safety=True, searches_order=True),
     ),
     Check(
@@ -239,6 +257,7 @@ _DECLARED: Final = (
         held="reads were as fresh as promised",
         violated="reads were older than promised",
         workloads=("register",),
+        despite_gap="anyViolation",
         by=ExpectationRule(_check_promised_reads, safety=True, searches_order=True),
     ),
     Check(
@@ -255,7 +274,8 @@ _DECLARED: Final = (
         held="nothing was lost",
         violated="acknowledged writes were lost",
         anomaly="acknowledgedWritesLost",
-        by=ExpectationRule(_check_writes_kept, safety=True),
+        despite_gap="anyViolation",
+        by=ExpectationRule(_check_writes_kept, safety=True, is_beyond_gaps=are_writes_complete),
     ),
     Check(
         name="freshReads",
@@ -264,6 +284,7 @@ _DECLARED: Final = (
         violated="reads were out of date",
         anomaly="staleRead",
         workloads=("set", "register", "list-append"),
+        despite_gap="earlierViolation",
         by=ExpectationRule(_check_reads_fresh, safety=True),
     ),
     Check(
@@ -272,6 +293,7 @@ _DECLARED: Final = (
         held="another member took over",
         violated="no other member took over",
         suits_any_fault=False,
+        despite_gap="anyResult",
         by=ExpectationRule(_check_leader_changed),
     ),
     Check(
@@ -282,12 +304,21 @@ _DECLARED: Final = (
         anomaly="leaderDisrupted",
         depends_on_cpu=True,
         suits_any_fault=False,
+        despite_gap="anyResult",
         by=ExpectationRule(_check_leader_unchanged),
     ),
-    *_decide_all(MEASURES, ExpectationRule(_check_duration_limit)),
-    *_decide_all(MODEL_CHECKS, ExpectationRule(_check_consistency_model, safety=True, searches_order=True)),
-    *_decide_all(LEVEL_CHECKS, ExpectationRule(_check_isolation_level, safety=True, searches_order=True)),
-    *_decide_all(ISOLATION_CHECKS, ExpectationRule(_check_isolation_anomaly, safety=True)),
+    *_decide_all(MEASURES, ExpectationRule(_check_duration_limit, is_beyond_gaps=is_duration_beyond_gaps)),
+    *_decide_all(
+        MODEL_CHECKS,
+        ExpectationRule(_check_consistency_model, safety=True, searches_order=True),
+        "earlierViolation",
+    ),
+    *_decide_all(
+        LEVEL_CHECKS,
+        ExpectationRule(_check_isolation_level, safety=True, searches_order=True),
+        "earlierViolation",
+    ),
+    *_decide_all(ISOLATION_CHECKS, ExpectationRule(_check_isolation_anomaly, safety=True), "anyViolation"),
     *_decide_all(CONTENT_CHECKS, ExpectationRule(run_content_check, safety=True)),
     Check(
         name=WALL_CLOCK_ORDER,
@@ -295,18 +326,28 @@ _DECLARED: Final = (
         held="timestamps put causes first",
         violated="timestamps put effects before their causes",
         anomaly=WALL_CLOCKS_MISLEAD,
+        despite_gap="anyResult",
         by=ExpectationRule(lambda _, findings: findings.orders.check()),
     ),
     *_decide_all(collect_system_checks(OfHistory), HISTORY_RULE),
-    *_decide_all({**FIGURES, **STEADY_CHECKS}, ExpectationRule(_check_figure)),
-    *_decide_all(POD_CHECKS, ExpectationRule(check_pods, needs_whole_run=True)),
-    *_decide_all(FAULT_CHECKS, ExpectationRule(run_fault_check, needs_whole_run=True)),
-    NO_LEAKS.with_decider(ExpectationRule(check_leaks)),
+    *_decide_all(
+        {**FIGURES, **STEADY_CHECKS}, ExpectationRule(_check_figure, is_beyond_gaps=is_figure_beyond_gaps)
+    ),
+    *_decide_all(POD_CHECKS, ExpectationRule(check_pods, needs_whole_run=True), "anyResult"),
+    *_decide_all(
+        FAULT_CHECKS, ExpectationRule(run_fault_check, needs_whole_run=True, is_beyond_gaps=is_load_complete)
+    ),
+    NO_LEAKS.with_decider(ExpectationRule(check_leaks, is_beyond_gaps=is_load_complete)),
     HIGHEST_RATE_CHECK,
     NO_WRONG_RESPONSES,
     NO_FALSE_REJECTIONS,
-    *_decide_all(AFTERMATH_CHECKS, ExpectationRule(check_aftermath)),
-    AUDIT.with_decider(ExpectationRule(lambda _, findings: select_worst_audit(findings.audits), safety=True)),
+    *_decide_all(AFTERMATH_CHECKS, ExpectationRule(check_aftermath, is_beyond_gaps=is_load_complete)),
+    # `check_audits` has allowed for gaps, because audits count even if no entry names them.
+    *_decide_all(
+        {AUDIT.name: AUDIT},
+        ExpectationRule(lambda _, findings: select_worst_audit(findings.audits), safety=True),
+        "anyResult",
+    ),
 )
 CHECKS: Final[Mapping[str, Check[ExpectationRule]]] = {check.name: check for check in _DECLARED}
 """The checks that run if a scenario expects them, by name."""

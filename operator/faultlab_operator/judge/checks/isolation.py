@@ -16,7 +16,6 @@ from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import format_dollars, format_history_time
 from faultlab_operator.judge.checks.outcomes import (
-    INCOMPLETE_HISTORY,
     convert_outcome_to_record,
     make_unknown,
 )
@@ -301,11 +300,10 @@ def _build_evidence(rule: PatternRule, proof: Sequence[Operation]) -> dict[str, 
     return build_cycle_evidence(rule.cycle, proof, cycle)
 
 
-def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
+def run_isolation_check(run: RecordedRun, name: str) -> CheckRecord:
     """Runs one of `ISOLATION_CHECKS` on the run's transactions, and returns its record.
 
-    The check is undecided if the load has another pattern, if no transactions overlapped, or if there is a
-    `gap_ns`, from which operations may be missing.
+    The check is undecided if the load has another pattern, or if no transactions overlapped.
     """
     rule = ISOLATION_CHECKS[name].by
     started = time.perf_counter()
@@ -316,9 +314,7 @@ def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> Chec
     groups = group_transactions(run.operations)
     outcome = rule.run(groups)
     outcome = outcome._replace(figures=(*outcome.figures, *build_abort_figures(groups)))
-    if gap_ns is not None:
-        outcome = outcome._replace(undecided=INCOMPLETE_HISTORY)
-    elif not outcome.checked:
+    if not outcome.checked:
         outcome = outcome._replace(undecided=NO_OVERLAP)
     proof = outcome.violation.proof if outcome.violation else ()
     evidence = _build_evidence(

@@ -93,17 +93,16 @@ def _explain_blind_spot(transactions: Sequence[Operation], level: str) -> str:
     return "no transaction read one list and wrote only others, so none could show a write skew"
 
 
-def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name: str) -> CheckRecord:
+def run_level_check(run: RecordedRun, deadline: float, name: str) -> CheckRecord:
     """Checks the run's transactions against the isolation level `name`.
 
-    `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing. Raises
-    HistoryError if the history is malformed.
+    `deadline` is a value of `time.monotonic()`. Raises HistoryError if the history is malformed.
     """
     transactions = _to_elle_transactions(run.operations)
     if not transactions:
         message = "the load ran no transactions on lists: write load.transactions"
         return make_unknown(name, message, exercised=False)
-    if gap_ns is not None or not run.record.history_complete:
+    if not run.record.history_complete:
         return make_unknown(name, INCOMPLETE_HISTORY)
     run.require_well_formed()
     limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))

@@ -1,8 +1,10 @@
 """Builds the records of checks, and their evidence."""
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 from faultlab.contract.run import CheckRecord
+from faultlab.history.gaps import TimedGap, explain_undecided
 from faultlab.text import format_count
 from faultlab_operator.systems.checks import Check, CheckOutcome
 
@@ -18,6 +20,11 @@ def make_unknown(
 ) -> CheckRecord:
     """Returns the record of a check that could not be decided. `message` says why."""
     return CheckRecord(name, "unknown", 0, 0.0, message, exercised=exercised, busy_machine=busy_machine)
+
+
+def make_unknown_for_gap(record: CheckRecord, gaps: Sequence[TimedGap]) -> CheckRecord:
+    """Returns the record of a check whose result the gaps could change."""
+    return CheckRecord(record.name, "unknown", record.operations, record.time_ms, explain_undecided(gaps))
 
 
 def convert_outcome_to_record(

@@ -5,11 +5,7 @@ import time
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
 from faultlab_operator.judge.checks.context import CheckContext
-from faultlab_operator.judge.checks.outcomes import (
-    INCOMPLETE_HISTORY,
-    convert_outcome_to_record,
-    make_unknown,
-)
+from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record, make_unknown
 from faultlab_operator.judge.linearizability import MAX_EVIDENCE, serialize_operation
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.checks import OfHistory
@@ -18,13 +14,10 @@ from faultlab_operator.systems.checks import OfHistory
 def run_system_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Runs the entry's check, which the system under load declares, and returns its record.
 
-    The result is `unknown` if the system lacks the check, or if operations may be missing. Raises
-    HistoryError if the history is malformed.
+    The result is `unknown` if the system lacks the check. Raises HistoryError if the history is malformed.
     """
     name = str(entry.check)
     measured = findings.measured
-    if measured.gap_ns is not None:
-        return make_unknown(name, INCOMPLETE_HISTORY)
     measured.run.require_well_formed()
     for system_name, system, system_run in measured.systems:
         check = system.checks.decided_by(OfHistory).get(name)

@@ -58,10 +58,10 @@ class FigureChecks:
         record = CheckRecord(name, "pass" if is_within_bounds else "fail", 0, 0.0, message)
         if not is_within_bounds and FIGURES[figure].by.is_timed:
             for period in entry.periods:
-                windows = [Window(*_find_period_limits(self._run, period))]
+                windows = [Window(*find_period_limits(self._run, period))]
                 if value and self._starvation.disturbs(windows):
                     return self._starvation.excuse(record, windows, f"during {period}")
-        record = figure_value.add_to_record(record, _find_period_limits(self._run, during)[:1])
+        record = figure_value.add_to_record(record, find_period_limits(self._run, during)[:1])
         if not baseline:
             return record
         compared = figure_value._replace(period=baseline, value=divisor)
@@ -76,7 +76,7 @@ class FigureChecks:
 
     def _measure(self, figure: str, during: str) -> tuple[float, str]:
         """Returns a figure's value and description for a period, and keeps a sentence about it."""
-        start_ns, end_ns = _find_period_limits(self._run, during)
+        start_ns, end_ns = find_period_limits(self._run, during)
         value, text = FIGURES[figure].by.take(
             Period(start_ns, end_ns, self._run.operations, self._run.events)
         )
@@ -103,7 +103,7 @@ def find_period_errors(expect: Sequence[ExpectEntry], fault_count: int) -> Itera
                 yield f"expect[{index}]: there is no period {period}: write one of {', '.join(known)}"
 
 
-def _find_period_limits(run: RecordedRun, during: str) -> tuple[int, int]:
+def find_period_limits(run: RecordedRun, during: str) -> tuple[int, int]:
     """Returns the (start, end) of the named period on the history's clock. Raises Unmeasurable.
 
     Both are rounded to tenths of a second, so that the story gives the exact period.

@@ -17,6 +17,7 @@ from operator import attrgetter
 from typing import Final, NamedTuple
 
 from faultlab.checker.pruning import PrunedBuckets
+from faultlab.history.gaps import TimedGap
 from faultlab.history.operations import Operation
 from faultlab.history.parallel import count_usable_cores
 from faultlab.history.table import (
@@ -29,6 +30,8 @@ from faultlab_operator.judge.lost_writes.key_types import KINDS, KeyHistory, Sta
 
 MAX_SHOWN: Final = 200
 """The number of operations that are kept as evidence."""
+_REMOVED_BY: Final = {"write": "delete", "cas": "delete", "update": "update", "enqueue": "dequeue"}
+"""The operation that rightly removes each kind of write, and leaves nothing that shows it."""
 
 
 class Staleness(NamedTuple):
@@ -156,6 +159,28 @@ def check_durability(
     )
 
 
+def allow_for_gaps(result: DurabilityResult, gaps: Sequence[TimedGap]) -> DurabilityResult:
+    """Returns the result without the losses that operations in the gaps could explain.
+
+    Written values are unique, so a further write cannot bring an old one back. But it may have come between a
+    write and a read that missed it, or have gone to another member.
+    """
+    if not any(gap.may_write for gap in gaps):
+        return result
+
+    def select_proven(writes: Sequence[Operation]) -> list[Operation]:
+        removable = {f for f, remover in _REMOVED_BY.items() if any(gap.may_have(remover) for gap in gaps)}
+        return [write for write in writes if write.f not in removable]
+
+    skipped = {member: select_proven(writes) for member, writes in result.skipped.items()}
+    return result._replace(
+        lost=select_proven(result.lost),
+        overwritten_misses=[miss._replace(conclusive=False) for miss in result.overwritten_misses],
+        skipped={member: writes for member, writes in skipped.items() if writes},
+        is_complete=False,
+    )
+
+
 def _make_pruned_view(operations: Sequence[Operation]) -> PrunedBuckets | None:
     """Returns a view of an on-disk history that omits stretches known to have an order.
 
@@ -231,11 +256,13 @@ def _find_overwritten_misses(
     """
     if not missed:
         return []
-    last_success_ns: dict[str | None, dict[str | None, int]] = {}
+    last_success_ns: dict[str | None, dict[str | None, float]] = {}
     for operation in operations:
         if operation.outcome == "ok":
             by_member = last_success_ns.setdefault(operation.key, {})
-            by_member[operation.last_member] = max(operation.start, by_member.get(operation.last_member, 0))
+            by_member[operation.last_member] = max(
+                operation.latest_start, by_member.get(operation.last_member, 0)
+            )
     lost_indexes = {write.index for write in lost}
     by_index: dict[int, OverwrittenMiss] = {}
     for read, write in sorted(missed, key=_read_order):

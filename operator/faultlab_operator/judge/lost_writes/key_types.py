@@ -170,10 +170,12 @@ class _Register:
         stale = [read for read in last.values() if self.find_missed_write(read)]
         if not stale:
             return []
-        seen_at = {freeze(read.result): read.start for read in in_order}
+        seen_at: dict[Hashable, float] = {}
+        for read in reads:
+            seen_at[freeze(read.result)] = max(read.latest_start, seen_at.get(freeze(read.result), -math.inf))
         for swap in filter(_is_swap, self.acknowledged):  # It has found the value that it expected.
             expected = freeze(swap.value[0])
-            seen_at[expected] = max(swap.start, seen_at.get(expected, 0))
+            seen_at[expected] = max(swap.latest_start, seen_at.get(expected, 0))
         misses: list[StaleRead] = []
         for read in stale:
             written_ns = self._superseded_after_ns(read)

@@ -70,6 +70,8 @@ def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[
 
     if any(reason.doubt in MISLEADING_DOUBTS for reason in reasons):
         obstacle = "the run went wrong before it began"
+    elif measured.run.gaps:
+        obstacle = measured.run.gaps[0].describe()
     elif down := _describe_unready_workload(measured.record) or _describe_final_failures(measured, steady):
         obstacle = f"the service had not recovered when it began: {down}; {MORE_TIME_ADVICE}"
     else:

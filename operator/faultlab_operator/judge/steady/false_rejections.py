@@ -14,6 +14,7 @@ from faultlab.text import format_count
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.context import CheckContext, ExpectationRule
+from faultlab_operator.judge.checks.gaps import is_load_complete
 from faultlab_operator.judge.steady.evidence import collect_evidence
 from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import JudgedRequest, RequestClassifier, get_status_code
@@ -131,5 +132,5 @@ NO_FALSE_REJECTIONS: Final = Check(
     severity=30,
     is_default=True,
     needs_true_clocks=True,  # A token rightly expires when a clock jumps.
-    by=ExpectationRule(_check_rejections),
+    by=ExpectationRule(_check_rejections, is_beyond_gaps=is_load_complete),
 )

@@ -7,6 +7,7 @@ from faultlab.contract.summary import Damage
 from faultlab.history.operations import Operation
 from faultlab.text import format_count
 from faultlab_operator.judge.checks.context import CheckContext, ExpectationRule
+from faultlab_operator.judge.checks.gaps import is_load_complete
 from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.steady.evidence import collect_evidence
 from faultlab_operator.judge.steady.periods import Period
@@ -79,5 +80,6 @@ NO_WRONG_RESPONSES: Final = Check(
     rule="A response that reports success must be right, also during a fault.",
     remedy="Discard a connection after a timeout or an error, and do not answer a failure with 2xx.",
     severity=80,
-    by=ExpectationRule(_check_responses, is_implied=_can_reject_responses),
+    despite_gap="anyViolation",
+    by=ExpectationRule(_check_responses, is_implied=_can_reject_responses, is_beyond_gaps=is_load_complete),
 )

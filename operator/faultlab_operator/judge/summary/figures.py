@@ -92,7 +92,7 @@ def _measure_operations(
         served += 1
         if operation.outcome == "ok" and operation.completed is not None:
             latencies_ns = writes_ns if operation.is_write else reads_ns
-            latencies_ns.append(operation.completed - operation.start)
+            latencies_ns.append(operation.completed - operation.invoked)
     if served or refused:
         aborts = run.record.scenario_spec.load.transactions
         label = "Aborted, refused or unanswered" if aborts else "Refused or unanswered"

@@ -136,6 +136,7 @@ CHECKS: Final = (
         held="no read was older than an earlier one",
         violated="a read was older than an earlier one",
         anomaly="readWentBack",
+        despite_gap="earlierViolation",
         by=OfHistory(check_reads_never_go_back),
     ),
     Check(
@@ -145,6 +146,7 @@ CHECKS: Final = (
         held="deleted values stayed deleted",
         violated="deleted values came back",
         anomaly="deletedValueReturned",
+        despite_gap="earlierViolation",
         by=OfHistory(check_deletes_kept),
     ),
 )

@@ -20,6 +20,7 @@ from faultlab_operator.systems.locks.checks import (
     check_mutual_exclusion,
     check_stale_writes_refused,
     get_event_lock,
+    select_certain_events,
 )
 from faultlab_operator.systems.locks.clashes import extract_clash, infer_missing_ends
 from faultlab_operator.systems.locks.contents import check_contents_agree, check_no_events
@@ -90,7 +91,9 @@ CHECKS: Final = (
         held="no lock had two holders at once",
         violated="a lock had two holders at once",
         anomaly="mutualExclusionViolated",
-        by=Invariant(check_mutual_exclusion, check_exclusion_in_history),
+        by=Invariant(
+            check_mutual_exclusion, check_exclusion_in_history, select_certain=select_certain_events
+        ),
     ),
     Check(
         name=STALE_WRITES_REFUSED,
@@ -102,6 +105,7 @@ CHECKS: Final = (
             check_stale_writes_refused,
             check_late_writes_in_history,
             idle="nobody wrote after a later holder took the lock, so there was nothing to refuse",
+            select_certain=select_certain_events,
         ),
     ),
     Check(

@@ -14,10 +14,11 @@ import msgspec
 
 from faultlab.contract.facts import facts_of, with_facts
 from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
-from faultlab.contract.locks import OVERLAP, OVERLAP_ENDED, STALE_WRITE
+from faultlab.contract.locks import OVERLAP, OVERLAP_ENDED, STALE_WRITE, parse_tenure_owner
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.events import Event, HistoryError
+from faultlab.history.gaps import TimedGap
 from faultlab.history.operations import Operation, pair_events
 from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_duration, format_times
@@ -47,6 +48,24 @@ def get_event_lock(event: RunEvent) -> str | None:
     if evidence := facts_of(event, GuardEvidence):
         facts = evidence.overlap or evidence.late_write
     return None if facts is None else facts.lock
+
+
+def select_certain_events(events: Sequence[RunEvent], gaps: Sequence[TimedGap]) -> list[RunEvent]:
+    """Returns the guard's events without the overlaps in which the earlier holder may have been dead.
+
+    A lock that is tied to a session is then rightly given to another client before the lease ends.
+    """
+
+    def is_certain(event: RunEvent) -> bool:
+        holders = facts_of(event, TwoHolders)
+        if holders is None or event.type == OVERLAP_ENDED:
+            return True
+        pod, _ = parse_tenure_owner(holders.inside)
+        return all(
+            event.time_ns is not None and event.time_ns < gap.time_ns for gap in gaps if gap.pod == pod
+        )
+
+    return list(filter(is_certain, events))
 
 
 def check_mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:

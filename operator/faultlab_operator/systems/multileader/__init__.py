@@ -23,6 +23,7 @@ CHECKS: Final = (
         held="no writes conflicted",
         violated="sites wrote the same key concurrently",
         anomaly="writesConflicted",
+        despite_gap="anyViolation",
         by=OfHistory(check_no_conflicts),
     ),
 )

@@ -251,6 +251,7 @@ CHECKS: Final = (
         held="only one leader took writes at a time",
         violated="two leaders took writes at once",
         anomaly="splitBrain",
+        despite_gap="anyViolation",
         by=OfHistory(check_single_leader),
     ),
     Check(
@@ -259,6 +260,7 @@ CHECKS: Final = (
         held="what clients had read was kept",
         violated="writes that clients had read were lost",
         anomaly="observedWritesLost",
+        despite_gap="anyViolation",
         by=OfHistory(check_observed_writes_kept),
     ),
     Check(

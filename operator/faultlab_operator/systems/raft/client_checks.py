@@ -71,6 +71,7 @@ CLIENT_CHECKS: Final = (
         held="no increment was counted twice",
         violated="increments were counted twice",
         anomaly="countedTwice",
+        despite_gap="earlierViolation",
         by=OfHistory(check_counted_once),
     ),
     Check(
@@ -79,6 +80,7 @@ CLIENT_CHECKS: Final = (
         held="only the load wrote",
         violated="somebody other than the load wrote",
         anomaly="foreignWrite",
+        despite_gap="earlierViolation",
         by=OfHistory(check_no_foreign_writes),
     ),
 )

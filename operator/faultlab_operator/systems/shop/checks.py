@@ -225,6 +225,7 @@ CHECKS: Final = (
         held="no customer saw an order half done",
         violated="customers saw orders half done",
         anomaly="halfDoneSeen",
+        despite_gap="anyViolation",
         by=OfHistory(_check_orders_isolated),
     ),
     Check(
@@ -242,6 +243,7 @@ CHECKS: Final = (
         held="no order was blocked by a lock",
         violated="orders were blocked by locks",
         anomaly="blocked",
+        despite_gap="anyViolation",
         by=OfHistory(_check_no_lock_timeouts),
     ),
     Check(
@@ -250,6 +252,7 @@ CHECKS: Final = (
         held="customers saw their own orders",
         violated="a customer did not see their own order",
         anomaly="ownOrderMissing",
+        despite_gap="anyViolation",
         by=OfHistory(_check_own_orders_seen),
     ),
     Check(

@@ -78,7 +78,7 @@ def followed(check: str, isolation: Any, *history: Operation) -> FollowedTransac
     """Returns the transactions of the history, followed with the real judge's verdict on it."""
     pattern = ISOLATION_CHECKS[check].by.pattern
     record = SimpleNamespace(scenario_spec=read_spec({"load": {"transactions": {"pattern": pattern}}}))
-    found = run_isolation_check(cast("Any", SimpleNamespace(record=record, operations=history)), None, check)
+    found = run_isolation_check(cast("Any", SimpleNamespace(record=record, operations=history)), check)
     run = FinishedRun(
         {},
         (),

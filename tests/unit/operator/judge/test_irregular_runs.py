@@ -32,7 +32,7 @@ def test_a_value_that_nobody_wrote_is_proof_only_where_no_operation_is_missing(
     made.history += read(PROCESSES_PER_WORKER, None, 8 * S) + read(9001, 7, read_at_s * S)
     verdict = judged(made, tmp_path)
     assert verdict.verdict == expected
-    assert ("up to 8.0 s" in verdict.checks[0].message) == (expected == "Inconclusive")
+    assert ("after 8.0 s" in verdict.checks[0].message) == (expected == "Inconclusive")
 
 
 def test_a_run_that_never_started_gives_the_cause_and_how_to_try_again(tmp_path):

@@ -41,10 +41,10 @@ def audit(start: int, debits: list[str], paid: list[str]) -> Operation:
 TRANSFER = txn(1, ["append", "debits", "d"], ["append", "credits", "c"])
 
 
-def judged(name: str, *operations: Operation, pattern: str = "", gap_ns: int | None = None) -> CheckRecord:
+def judged(name: str, *operations: Operation, pattern: str = "") -> CheckRecord:
     spec = {"load": {"transactions": {"pattern": pattern or ISOLATION_CHECKS[name].by.pattern}}}
     run = SimpleNamespace(record=SimpleNamespace(scenario_spec=read_spec(spec)), operations=operations)
-    return run_isolation_check(cast("RecordedRun", run), gap_ns, name)
+    return run_isolation_check(cast("RecordedRun", run), name)
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,6 @@ def test_its_prevention_passes_with_the_share_of_aborts(
 ) -> None:
     found = judged(name, *history)
     assert (found.result, [figure.value for figure in found.figures]) == ("pass", [0, aborted])
-    assert judged(name, *history, gap_ns=5).result == "unknown"
     assert judged(name, *history, pattern="random").result == "unknown"
 
 
@@ -148,6 +147,6 @@ def test_a_level_holds_only_for_overlapping_transactions_without_its_cycle(
     spec = read_spec({"expect": [{"check": level}]})
     record = SimpleNamespace(history_complete=True, scenario_spec=spec, workload="")
     run = SimpleNamespace(record=record, operations=history, require_well_formed=lambda: None)
-    found = run_level_check(cast("RecordedRun", run), time.monotonic() + 60, None, level)
+    found = run_level_check(cast("RecordedRun", run), time.monotonic() + 60, level)
     assert found.result == result
     assert bool(found.evidence and found.evidence["cycle"]) == (result == "fail")

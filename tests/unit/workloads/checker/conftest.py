@@ -141,7 +141,9 @@ def verdict_of(model: str, operations: Sequence[Operation]) -> str:
     """Returns the verdict that a check must give, which must not depend on the order of equal times."""
     if tries_every_order(model, operations, before_by_lines):
         return "valid"
-    return "unknown" if tries_every_order(model, operations) else "invalid"
+    if not tries_every_order(model, operations):
+        return "invalid"
+    return "valid" if any(any(op.widened) for op in operations) else "unknown"
 
 
 @pytest.fixture(scope="session")

@@ -332,7 +332,7 @@ def test_a_failed_write_that_is_read_is_named_as_the_likely_cause(history: Histo
     assert "likely cause" not in check(history(*stale), "register").message
 
 
-def test_uncertain_times_prove_nothing() -> None:
+def test_an_order_that_uncertain_clocks_allow_is_valid() -> None:
     def events(uncertainty: int) -> list[Event]:
         return [
             Event(0, "invoke", W, "k", 1, 0),
@@ -342,10 +342,7 @@ def test_uncertain_times_prove_nothing() -> None:
         ]
 
     assert check(events(4), "register").result == "invalid"
-    found = check(events(5), "register")
-    assert found.result == "unknown", "the read missed the write by 5 ns, or it did not"
-    assert_mentions(found.message, "on k", "no order")
-    assert "clocks too uncertain" in found.message
+    assert check(events(5), "register").result == "valid", "the read may have begun before the write ended"
 
 
 @pytest.mark.parametrize(
