@@ -109,7 +109,7 @@ def check_invariants(
             for invariant, check in invariants.items():
                 result = _check_events(check, part_events)
                 if check.by.again is not None and gaps:
-                    result = _check_events(check, check.by.select_certain(part_events, gaps))
+                    result = _check_events(check, check.by.select_certain(part_events, part_history, gaps))
                     if result.result != "fail":
                         result = make_unknown_for_gap(result, gaps)
                 elif check.by.again is not None:
@@ -151,6 +151,7 @@ def iter_system_runs(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterato
             [targets[fault.name] for fault in faults],
             lambda operations: find_stale_reads(operations)[1],
             fault_records=[records[fault.name] for fault in faults],
+            gaps=run.gaps,
         )
         yield JudgedSystem(name, system, system_run)
 

@@ -30,6 +30,9 @@ DespiteGap = Literal["nothing", "earlierViolation", "anyViolation", "anyResult"]
 Judge = Callable[[Sequence[Event], str], CheckRecord]
 """Checks a history against one of the checker's models."""
 
+SelectCertain = Callable[[Sequence[RunEvent], Sequence[Event], Sequence[TimedGap]], Sequence[RunEvent]]
+"""Takes the members' events, the history and its gaps, and returns some of the events."""
+
 
 class Violation(NamedTuple):
     """How a check was violated."""
@@ -89,7 +92,7 @@ class Invariant(NamedTuple):
 
     The check is then omitted unless the scenario expects it. Empty if every run exercises the invariant.
     """
-    select_certain: Callable[[Sequence[RunEvent], Sequence[TimedGap]], Sequence[RunEvent]] = lambda _, __: ()
+    select_certain: SelectCertain = lambda *_: ()
     """Selects the events that prove a violation although the history, which `again` needs, has a gap."""
 
 

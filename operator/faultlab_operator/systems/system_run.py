@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from faultlab.contract.run import FaultRecord, RunEvent
+from faultlab.history.gaps import TimedGap
 from faultlab.history.operations import Operation
 
 
@@ -28,3 +29,5 @@ class SystemRun(NamedTuple):
     """Finds the stale reads among the operations of whole keys, each with a write that it missed."""
     fault_records: Sequence[FaultRecord] = ()
     """The record of each of `faults`, with its kind and its edges."""
+    gaps: Sequence[TimedGap] = ()
+    """The gaps in the history. The judge allows for them in checks, but not in a report's section."""

@@ -50,20 +50,26 @@ def get_event_lock(event: RunEvent) -> str | None:
     return None if facts is None else facts.lock
 
 
-def select_certain_events(events: Sequence[RunEvent], gaps: Sequence[TimedGap]) -> list[RunEvent]:
+def select_certain_events(
+    events: Sequence[RunEvent], history: Sequence[Event], gaps: Sequence[TimedGap]
+) -> list[RunEvent]:
     """Returns the guard's events without the overlaps in which the earlier holder may have been dead.
 
-    A lock that is tied to a session is then rightly given to another client before the lease ends.
+    A lock that is tied to a session is then rightly given to another client before the lease ends. An overlap
+    with a lost pod needs a release, because the guard has another clock, and also a time before the gap,
+    because a new pod uses the names of tenures again.
     """
+    released = {event.value[0] for event in history if event.f == "release" and event.type == "invoke"}
 
     def is_certain(event: RunEvent) -> bool:
         holders = facts_of(event, TwoHolders)
         if holders is None or event.type == OVERLAP_ENDED:
             return True
         pod, _ = parse_tenure_owner(holders.inside)
-        return all(
-            event.time_ns is not None and event.time_ns < gap.time_ns for gap in gaps if gap.pod == pod
-        )
+        lost_ns = next((gap.time_ns for gap in gaps if gap.pod == pod), None)
+        if lost_ns is None:
+            return True
+        return holders.inside in released and event.time_ns is not None and event.time_ns < lost_ns
 
     return list(filter(is_certain, events))
 

@@ -93,6 +93,8 @@ _STORIES: Final = {
 def build_report_section(run: SystemRun) -> ReportSection:
     """Returns a section with a sentence for each violated client check that the scenario asks for."""
     expected = {entry.get("check") or entry.get("anomaly") for entry in run.expect}
+    if run.gaps:
+        return ReportSection()  # The missing operations may explain what these checks find.
     sentences = tuple(
         _STORIES[check.name]
         for check in CLIENT_CHECKS
