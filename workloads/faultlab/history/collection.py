@@ -88,20 +88,25 @@ class CollectedHistory:
                 self.offsets[index] = offset + len(lines)
         self.is_complete |= excerpt.is_last
 
-    def read(self, start_ns: int, gap: Gap) -> Batches:
+    def find_end_ns(self, start_ns: int) -> int:
+        """Returns a time that no event of `read` exceeds, even with its uncertainty; 0 if none has any."""
+        return self.clock.build_map(start_ns).find_end_ns() if any(self.offsets) else 0
+
+    def read(self, start_ns: int, gap: Gap, absent_ns: int = 0) -> Batches:
         """Returns the events so far, with times since `start_ns` of the collector's clock.
 
-        They end with the `gap` unless the history is complete. Raises msgspec.DecodeError.
+        They end with the `gap` unless the history is complete. Without any event, the gap is at `absent_ns`,
+        when the source had not begun. Raises msgspec.DecodeError.
         """
         batches: Batches = iter(())
         if any(self.offsets):
             batches = map(self.clock.build_map(start_ns).shift, read_batches(self.paths[0], self.paths[1]))
-        return batches if self.is_complete else _end_with_gap(batches, gap)
+        return batches if self.is_complete else _end_with_gap(batches, gap, absent_ns)
 
 
-def _end_with_gap(batches: Batches, gap: Gap) -> Batches:
-    """Yields the batches, and then the gap at the time of their last event, or at 0 if they have none."""
-    event = Event(NEMESIS, "info", GAP, None, msgspec.to_builtins(gap), 0)
+def _end_with_gap(batches: Batches, gap: Gap, absent_ns: int) -> Batches:
+    """Yields the batches, and then the gap at the time of their last event, or else at `absent_ns`."""
+    event = Event(NEMESIS, "info", GAP, None, msgspec.to_builtins(gap), absent_ns)
     for batch in batches:
         if batch:
             event.time = batch[-1].time

@@ -38,12 +38,19 @@ from faultlab.contract.users import USERS
 from faultlab.history.events import Event, encode_event
 from faultlab.history.operations import NEMESIS
 from faultlab.load.change_log import CAUSE_PHRASES, ChangeLog
+from faultlab.load.collection import (
+    HistoryCollector,
+    get_worker_number,
+    merge_history,
+    read_events,
+    serve_excerpts,
+)
 from faultlab.load.drivers import addresses
 from faultlab.load.limit.meter import LimitMeter
 from faultlab.load.main import find_config_problem
 from faultlab.load.master import LoadMaster
 from faultlab.load.master_link import REPORT, SETTINGS, MasterLink
-from faultlab.load.recorder import merge_history, merge_paces, merge_windows
+from faultlab.load.recorder import merge_paces, merge_windows
 from faultlab.load.reports import WorkerReport, build_report
 from faultlab.load.roster import Roster, Worker
 from faultlab.load.service.blocking import Stall
@@ -99,6 +106,11 @@ class Coordinator(Generic[WorkerT]):
         self.roster = Roster(config.processes, is_remote=False)
         """A master's workers; empty in any other process."""
         self._link: MasterLink | None = None
+        self._collector: HistoryCollector | None = None
+        self._reader: WorkerT | None = None
+        """The worker without users that a master of worker pods has for the setup and the final read."""
+        self._conclusion: Any = None
+        """The greenlet in which that master collects the rest of the history, and makes the final read."""
         self._stage: Stage = "run"
         self._rate_resets = 0
         self._has_run = False
@@ -136,9 +148,10 @@ class Coordinator(Generic[WorkerT]):
             self.roster = runner.roster
             runner.before_spawning = self._publish
             runner.register_message(REPORT, self._handle_report)
+            if self.roster.is_remote:
+                self._attach_collector(runner)
             return
-        number = runner.worker_index if isinstance(runner, WorkerRunner) else 0
-        self.worker = self._new_worker(max(number, 0))
+        self.worker = self._new_worker(get_worker_number(self._config, runner))
         if self._config.find_limit is not None:
             self.worker.meter = LimitMeter(self._config.find_limit, self.worker.recorder)
             gevent.spawn(self.worker.meter.sample_lag_forever)
@@ -151,9 +164,25 @@ class Coordinator(Generic[WorkerT]):
         link = MasterLink(runner, worker, self._build_full_report, self._follow, is_remote=is_remote)
         self._link = link
         if is_remote:
+            serve_excerpts(self._config, runner, worker.recorder, self._start_ns)
             environment.events.quitting.add_listener(lambda **_: link.leave(self._drain))
         if self._is_service_load and self._loop_watch is None:
             gevent.spawn(self._watch_worker, worker)
+
+    def _attach_collector(self, runner: LoadMaster) -> None:
+        """Makes a master of worker pods collect their histories, and gives it its reader if it needs one."""
+        config = self._config
+        collector = self._collector = HistoryCollector(config, runner, self._start_ns)
+        if not self._is_service_load and (config.record or config.client is not None):
+            self._reader = self._new_worker(0)
+            self._reader.read_history = lambda: read_events(config, collector)
+
+    def _conclude(self, collector: HistoryCollector) -> None:
+        """Collects the rest of the worker pods' histories, and then makes the final read."""
+        collector.conclude()
+        if self._reader:
+            self._reader.drain()
+            self._reader.finish()
 
     def finish(self) -> None:
         """Ends the load. A store's workers finish only once all have drained, because of the final read."""
@@ -161,6 +190,8 @@ class Coordinator(Generic[WorkerT]):
         self._drain()
         if self.worker:
             self.worker.finish()
+        elif self._collector and self._conclusion is None:
+            self._conclusion = gevent.spawn(self._conclude, self._collector)
 
     def fail(self, problem: str) -> None:
         """Fails the load from any of its processes: a worker gives up, and a master stores the problem unless
@@ -349,7 +380,8 @@ class Coordinator(Generic[WorkerT]):
         ends_ns = [report.setup_ended_ns or 0 for report in present if report.phase != "starting"]
         if not self._setup_ns and ends_ns and all(ends_ns):
             self._setup_ns = max(ends_ns) - self._start_ns
-        problem = next((report.problem for report in reports if report.problem), self._problem)
+        problem = next((report.problem for report in reports if report.problem), self._find_own_problem())
+        readers = [build_report(self._reader)] if self._reader else reports
         nodes = self._runner.clients.all if self.roster.workers else ()
         return LoadStatus(
             name=self._config.name,
@@ -368,7 +400,7 @@ class Coordinator(Generic[WorkerT]):
                 default=None,
             ),
             message=problem or ("" if self._stage != "run" else self.roster.describe_shortage()),
-            unread=sum(report.unread for report in reports),
+            unread=sum(report.unread for report in readers),
             users_wanted=self._users_wanted,
             offered_per_second=self.rate,
             told=self._offer,
@@ -390,7 +422,7 @@ class Coordinator(Generic[WorkerT]):
             addresses=self._addresses,
             members=merge_outcomes(report.members for report in reports),
             workers=self.roster.list_statuses({node.id: node.user_count for node in nodes}),
-            leaders=next((report.leaders for report in reports if report.leaders is not None), None),
+            leaders=next((report.leaders for report in readers if report.leaders is not None), None),
         )
 
     def ticks(self) -> list[Tick]:
@@ -412,9 +444,9 @@ class Coordinator(Generic[WorkerT]):
         """Yields the history so far as NDJSON, merged by time over all workers, including the changes to the
         load. Any extra events and the report on the users come last.
         """
-        if self.worker:
-            self.worker.recorder.flush()
-        yield from merge_history(self._config, list(self._change_log.events()))
+        if worker := self.worker or self._reader:
+            worker.recorder.flush()
+        yield from merge_history(self._config, list(self._change_log.events()), self._collector)
         yield from self._iter_extra_events()
         if self._user_log is not None:
             worker_reports = [report.users for report in self.roster.list_reports() if report.users]
@@ -429,8 +461,14 @@ class Coordinator(Generic[WorkerT]):
 
     def _combine_phases(self, phases: list[str]) -> Any:
         """Returns the phase of the whole load, given those of `_list_worker_phases`."""
-        if "failed" in phases or self._problem:
+        if "failed" in phases or self._find_own_problem():
             return "failed"
+        if (
+            self._collector
+            and self._finishing
+            and not (self._conclusion is not None and self._conclusion.successful())
+        ):
+            return "finishing"
         if not (self.worker or self.roster.has_assembled or (self.roster.is_remote and self._finishing)):
             return "starting"
         if self._has_finished or (
@@ -442,6 +480,11 @@ class Coordinator(Generic[WorkerT]):
         if self.stopped:
             return "stopped"
         return "running" if self._has_run or "running" in phases else "starting"
+
+    def _find_own_problem(self) -> str:
+        """Returns why the master has failed, or an empty string."""
+        parts = (self._reader, self._collector)
+        return self._problem or next((part.problem for part in parts if part and part.problem), "")
 
     def _start_users(self, users: int) -> None:
         """Starts the users once all workers are connected; stopped workers take a moment to return.
@@ -599,8 +642,8 @@ class Coordinator(Generic[WorkerT]):
 
     def _publish(self) -> None:
         """Passes the current settings to the local worker, or to all of a master's workers."""
-        if self.worker:
-            self.worker.follow(self._build_settings(Share(0, 1)))
+        if local := self.worker or self._reader:
+            local.follow(self._build_settings(Share(0, 1)))
         for worker in self.roster.live:
             if worker.report is not None:  # Only then does it listen.
                 self._send_settings(worker)
@@ -608,7 +651,8 @@ class Coordinator(Generic[WorkerT]):
     def _send_settings(self, worker: Worker) -> None:
         """Sends one worker its settings."""
         settings = self._build_settings(self.roster.assign_shares().get(worker.id))
-        if worker.has_quit and worker.is_drained and self._is_collected(worker):
+        is_collected = self._collector is None or self._collector.is_collected(worker)
+        if worker.has_quit and worker.is_drained and is_collected:
             settings = msgspec.structs.replace(settings, may_exit=True)
         self._runner.send_message(SETTINGS, msgspec.to_builtins(settings), client_id=worker.id)
 
@@ -627,16 +671,12 @@ class Coordinator(Generic[WorkerT]):
             rate_resets=self._rate_resets,
             addresses=self._addresses,
             stage=self._stage,
+            is_set_up=self._reader is not None and self._reader.is_set_up and not self._reader.problem,
             all_drained=all_drained,
             now_ns=now_ns,
             wall_ns=time.time_ns(),
             start_ns=self._start_ns,
         )
-
-    def _is_collected(self, worker: Worker) -> bool:
-        """Returns whether the master has the whole history of a worker that is leaving."""
-        del worker
-        return True
 
     def _follow(self, settings: WorkerSettings) -> None:
         """Brings this worker process into the state that its master asks for."""

@@ -18,9 +18,10 @@ from locust.exception import StopUser
 
 from faultlab.contract.load import LoadConfig
 from faultlab.load.client import LoadClient
+from faultlab.load.collection import get_worker_number
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.drivers import DRIVERS
-from faultlab.load.own_client.log import keep_log
+from faultlab.load.own_client.log import keep_log, log_path
 from faultlab.load.own_client.worker import OwnClientWorker
 from faultlab.load.routes import add_routes
 from faultlab.load.stats.successes import FLUSH_INTERVAL_S, SuccessBuffer
@@ -121,7 +122,8 @@ def _on_init(environment: Environment, **_: Any) -> None:
     successes = SuccessBuffer(environment.stats, PROTOCOL, time.time)
     gevent.spawn(_flush_successes)
     if CONFIG.client is not None:
-        keep_log(Path(CONFIG.data_dir), environment.web_ui)
+        number = get_worker_number(CONFIG, environment.runner) if CONFIG.worker_pods else 0
+        keep_log(log_path(CONFIG.data_dir, number), environment.web_ui)
     coordinator.attach(environment)
     add_routes(coordinator, CONFIG, environment)
 

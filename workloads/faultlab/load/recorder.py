@@ -4,12 +4,9 @@ Each process has one recorder. Process numbers follow Jepsen: a client whose ope
 continues under a new number, because the old operation may still be in progress.
 """
 
-import heapq
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import islice, takewhile
-from operator import attrgetter
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +15,6 @@ import msgspec
 from faultlab.contract.load import (
     LATENCY_BOUNDS_S,
     PROCESSES_PER_WORKER,
-    LoadConfig,
     LoadPace,
     LoadWindow,
     MemberOutcomes,
@@ -42,8 +38,6 @@ PRUNE_EVERY = 256
 WINDOW_NS = 1_000_000_000
 PACE_NS = 3 * WINDOW_NS
 """The throughput window: one bad second says little about a machine."""
-LINES_PER_CHUNK = 1000
-_TIME = attrgetter("time")
 
 
 class Completion(msgspec.Struct, gc=False):
@@ -249,6 +243,11 @@ class HistoryRecorder:
         """Returns the outcomes of the operations so far, by member."""
         return self._members.report(self._clock())
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether no further event will be written."""
+        return self._file is None
+
     def flush(self) -> None:
         if self._file:
             self._file.flush()
@@ -315,39 +314,3 @@ def history_path(data_dir: str, worker: int) -> Path:
 def late_path(data_dir: str, worker: int) -> Path:
     """Returns the file for a worker's events that became known too late to be written in order."""
     return Path(data_dir) / f"late-{worker}.ndjson"
-
-
-def merge_history(config: LoadConfig, changes: Sequence[Event]) -> Iterator[bytes]:
-    """Yields the history so far as NDJSON, in the order of time. `changes` are the changes to the load."""
-    workers = range(config.workers)
-    paths = [history_path(config.data_dir, worker) for worker in workers]
-    late: list[Event] = []
-    for worker in workers:
-        if (late_file := late_path(config.data_dir, worker)).exists():
-            late += _read_complete_events(late_file)
-    late.sort(key=_TIME)
-    if len(paths) == 1 and not changes and not late:
-        yield from _read_chunks(paths[0])
-        return
-    streams: list[Iterable[Event]] = [_read_complete_events(path) for path in paths if path.exists()]
-    events = heapq.merge(*streams, late, changes, key=_TIME)
-    while lines := b"".join(encode_event(event) + b"\n" for event in islice(events, LINES_PER_CHUNK)):
-        yield lines
-
-
-def _read_complete_events(path: Path) -> Iterator[Event]:
-    """Yields a file's events, without a torn last line: its worker was killed in that write, or is still in
-    it.
-    """
-    decoder = msgspec.json.Decoder(Event)
-    with path.open("rb") as stream:
-        yield from map(decoder.decode, takewhile(lambda line: line.endswith(b"\n"), stream))
-
-
-def _read_chunks(path: Path) -> Iterator[bytes]:
-    """Yields the file's bytes in chunks of 256 KiB, or nothing if the file does not exist."""
-    if not path.exists():
-        return
-    with path.open("rb") as stream:
-        while chunk := stream.read(1 << 18):
-            yield chunk

@@ -70,6 +70,10 @@ class BaseWorker(ABC):
         """When the first users had all begun their tasks. Only a load on a service sets it."""
         self.meter: LimitMeter | None = None
         """Set by the coordinator if the load searches for the highest rate."""
+        self.is_set_up = True
+        """Whether the store is ready for the users. Only a user's own client has a setup."""
+        self.read_history: Callable[[], Iterator[Event]] = self._read_local_histories
+        """Returns the operations of all workers, for the final read."""
         self.drained = False
         """Whether no operation of this process is open, and none will begin except the final read."""
         self.unread = 0
@@ -161,6 +165,12 @@ class BaseWorker(ABC):
         """Notes this worker's new place among the live ones. The schedule follows with its next rate."""
         self._share = share
         self._schedule.workers = share.workers
+
+    def _read_local_histories(self) -> Iterator[Event]:
+        """Yields the events of all workers of this pod, one worker after another."""
+        config = self._config
+        paths = (history_path(config.data_dir, worker) for worker in range(config.workers))
+        return chain.from_iterable(read_events(path) for path in paths if path.exists())
 
     def _wait_for_arrival(self) -> int | None:
         """Waits for the next arrival and returns its scheduled time; a rate change reschedules it.
@@ -374,12 +384,6 @@ class StoreWorker(BaseWorker):
             clock=self._clock,
         )
 
-    def _read_histories(self) -> Iterator[Event]:
-        """Yields the events of all workers' histories, one worker after another."""
-        config = self._config
-        paths = (history_path(config.data_dir, worker) for worker in range(config.workers))
-        return chain.from_iterable(read_events(path) for path in paths if path.exists())
-
     def _run_final_read(self) -> None:
         """Reads the load's keys linearizably after the quiet period, and sets `unread` from the result."""
         transactions = self._config.transactions
@@ -390,11 +394,13 @@ class StoreWorker(BaseWorker):
             self._connect = follow_pod_changes(self._driver.connect(config, self._login))
         mixture = self._mixture
         config = self._config
-        reads = (
-            mixture.list_final_reads_for(self._read_histories())
-            if mixture.has_unbounded_keys
-            else mixture.list_final_reads()
-        )
+        reads = [] if mixture.has_unbounded_keys else mixture.list_final_reads()
+        # A master has drawn no operations, so only the history tells it how far the others have come.
+        if mixture.has_unbounded_keys or config.worker_pods is not None:
+            known = {read.key for read in reads}
+            reads += [
+                read for read in mixture.list_final_reads_for(self.read_history()) if read.key not in known
+            ]
         if config.quiet_ms:
             self._sleep(config.quiet_ms / 1000)
         final_read = FinalRead(

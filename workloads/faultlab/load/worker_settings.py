@@ -33,6 +33,8 @@ class WorkerSettings(msgspec.Struct, frozen=True):
     addresses: dict[str, str | None] = {}
     """See `LoadStatus.addresses`."""
     stage: Stage = "run"
+    is_set_up: bool = False
+    """Whether a master in another pod has set up the store for a user's client, and tried the client."""
     all_drained: bool = False
     """Whether no worker has an open operation any more."""
     may_exit: bool = False

@@ -117,7 +117,7 @@ def test_thinned_round_trips_still_bound_every_event(
     draw = random.Random(1)
     collected = collect(tmp_path, kind, draw, draw_clock(draw, kind))
     assert len(collected.clock._trips) <= 16
-    end_ns = collected.clock.build_map(0).find_end_ns()
+    end_ns = collected.find_end_ns(0)
     for event in read_all(collected):
         assert abs(event.time - event.value) <= event.uncertainty_ns <= end_ns - event.time
 

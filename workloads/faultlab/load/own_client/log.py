@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab.contract.own_client import LOG_FILE, MAX_LOG_BYTES
+from faultlab.history.merge import read_lines
 from faultlab.masking.load import SECRETS
 
 _LOG_FULL_NOTICE: Final = b"The log is full, and later lines are dropped.\n"
@@ -26,11 +27,25 @@ class _BoundedFileHandler(logging.Handler):
             self._file.write(line if len(line) < room else line[:room] + b"\n" + _LOG_FULL_NOTICE)
 
 
-def keep_log(data_dir: Path, web_ui: Any) -> None:
+def log_path(data_dir: str, worker: int) -> Path:
+    """Returns the log of a process of a worker pod, or for 0 that of all processes of the master's pod."""
+    return Path(data_dir) / (f"worker-{worker}.log" if worker else LOG_FILE)
+
+
+def keep_log(path: Path, web_ui: Any) -> None:
     """Writes this process's log to the file from now on. The process with Locust's page also serves it."""
-    path = data_dir / LOG_FILE
     logging.getLogger().addHandler(_BoundedFileHandler(path))
     if web_ui is not None:
-        web_ui.app.add_url_rule(
-            "/faultlab/log", "log", lambda: (path.read_bytes(), {"Content-Type": "text/plain; charset=utf-8"})
-        )
+        headers = {"Content-Type": "text/plain; charset=utf-8"}
+        web_ui.app.add_url_rule("/faultlab/log", "log", lambda: (_join_logs(path), headers))
+
+
+def _join_logs(own: Path) -> bytes:
+    """Returns the log, followed by those collected from worker pods. These share its room evenly."""
+    parts = [own.read_bytes()]
+    others = sorted(own.parent.glob("worker-*.log"), key=lambda path: (len(path.name), path.name))
+    for path in others:
+        lines = read_lines(path, 0, max(MAX_LOG_BYTES - len(parts[0]), 0) // len(others))
+        notice = _LOG_FULL_NOTICE if len(lines) < path.stat().st_size else b""
+        parts += [f"--- {path.stem} ---\n".encode(), lines, notice]
+    return b"".join(parts)

@@ -40,6 +40,7 @@ from faultlab.load.own_client.trial import ClientTrial
 from faultlab.load.own_client.workloads import derive_first_value, get_workload_factory
 from faultlab.load.service.own_file import locate_working_copy
 from faultlab.load.worker import StoreWorker
+from faultlab.load.worker_settings import WorkerSettings
 
 log = logging.getLogger("faultlab.load")
 
@@ -93,7 +94,9 @@ class OwnClientWorker(StoreWorker):
             together=together,
             driver=driver,
         )
-        self._is_set_up = False
+        self.is_set_up = False
+        self._marker = Path(config.data_dir) / f"set-up-{start_ns}"
+        """The file that tells the processes of this pod that the setup is done."""
         self._leaders: LeaderViews | None = None
         self._watched: set[PeerAddress] = set()
         self._problems: set[ClientProblem] = set()
@@ -113,12 +116,23 @@ class OwnClientWorker(StoreWorker):
 
     def create_next_client(self) -> LoadClient:
         """Returns a new client, after waiting for the setup."""
-        while not self._is_set_up and self.phase == "starting":
+        while not self.is_set_up and self.phase == "starting":
             self._sleep(WAIT_S)
         return super().create_next_client()
 
+    def follow(self, settings: WorkerSettings) -> None:
+        """Also learns of a master's setup, and of the members that worker 0 has to ask for the leader."""
+        super().follow(settings)
+        if settings.is_set_up and not self.is_set_up:
+            self._marker.touch()
+        if self._config.follows_members:
+            self._follow_members()
+
     def finish(self) -> None:
         """Finishes the load, and then stops the client's processes."""
+        if self._number and self._config.worker_pods and self.drained:  # The master's client ran no load.
+            self._process.refresh_misses()
+            self._record_misses()
         super().finish()
         if self.phase == "finished":
             self._process.stop()
@@ -136,7 +150,6 @@ class OwnClientWorker(StoreWorker):
         """
         config = self._config
         own_client = self._own_client
-        marker = Path(config.data_dir) / f"set-up-{self.start_ns}"
         try:
             self._process.start()
             self._mixture = self._build_workload_mix()
@@ -146,14 +159,14 @@ class OwnClientWorker(StoreWorker):
                 trial = ClientTrial(self._process, config.members, timeout_s=self._timeout_s, limit_s=limit_s)
                 trial.run(own_client.workload)
                 self._watch_leaders()
-                marker.touch()
+                self._marker.touch()
         except ClientContractError as mistake:
             self.give_up(append_misses(f"the client does not work: {mistake}", self._process.misses))
         except OSError as error:
             self.give_up(f"the client could not be started: {error}")
-        while self.phase == "starting" and not marker.exists():
+        while self.phase == "starting" and not self._marker.exists():
             self._sleep(WAIT_S)
-        self._is_set_up = True
+        self.is_set_up = True
 
     def _build_workload_mix(self) -> WorkloadMix:
         """Builds the mix of operations.
@@ -223,7 +236,7 @@ class OwnClientWorker(StoreWorker):
     def _record_assertion(self, assertion: FailedAssertion) -> None:
         """Adds a client's failed assertion to the history, after the trial and up to a limit."""
         # During the trial the store may still be starting, so the trial retries as after any other error.
-        if not self._is_set_up or self.phase == "finished":
+        if not self.is_set_up or self.phase == "finished":
             return
         self._failed_assertions += 1
         if self._failed_assertions <= MAX_FAILED_ASSERTIONS:
@@ -240,11 +253,11 @@ class OwnClientWorker(StoreWorker):
 
         Records when the reads ran, and which silent members are down.
         """
-        if not self._is_set_up:
+        if not self.is_set_up:
             return
         config = self._config
         own_client = self._own_client
-        audit = TRACKERS[own_client.workload](stream_operations(self._read_histories()))
+        audit = TRACKERS[own_client.workload](stream_operations(self.read_history()))
         self._switch_to_reader()
         self._sleep(config.quiet_ms / 1000)
         limit_s = own_client.final_read_timeout_ms / 1000
@@ -255,13 +268,17 @@ class OwnClientWorker(StoreWorker):
         rounds.run(self._together)
         for client in clients.values():
             client.close()
-        for miss in dict.fromkeys((*self._process.misses, *self._reader.misses)):
-            self._record_event(MISS, miss)
+        self._record_misses()
         down: list[str] = []
         self._together([partial(_note_if_down, members[name], down) for name in rounds.silent])
         began_ns = rounds.began_ns - self.start_ns
         last_part_ns = rounds.last_part_ns - self.start_ns
         self._record_event(FINAL_READS, FinalReads(began_ns, last_part_ns, tuple(sorted(down))))
+
+    def _record_misses(self) -> None:
+        """Adds the files that the client asked for in vain to the history."""
+        for miss in dict.fromkeys((*self._process.misses, *self._reader.misses)):
+            self._record_event(MISS, miss)
 
     def _switch_to_reader(self) -> None:
         """Starts a fresh client process for the final reads.

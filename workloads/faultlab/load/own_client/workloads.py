@@ -1,7 +1,7 @@
 """The five workloads as calls of a client's methods. `faultlab.contract.own_client` shows their histories.
 
 Registers, logs and lists have keys with the run's prefix. A set and a queue have no key, and may hold what an
-earlier run left. So their values have the run's own first seven digits, and others of that form are ignored.
+earlier run left. So their values have the run's own first five digits, and others of that form are ignored.
 """
 
 import hashlib
@@ -18,8 +18,8 @@ from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, 
 from faultlab.load.workloads.list_transactions import ListTransactions
 from faultlab.load.workloads.registers import Registers
 
-RUN_VALUES: Final = 10**9
-"""The size of one run's block of values."""
+RUN_VALUES: Final = 10**11
+"""The size of one run's block of values, which has room for 2,000 workers."""
 _ALL_RUNS: Final = range(10**15, 9 * 10**15)
 """Below 2**53, so that a double holds each exactly."""
 SET_READ_TIMEOUT_S: Final = 5.0

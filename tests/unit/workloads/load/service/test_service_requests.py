@@ -12,8 +12,9 @@ from faultlab.contract.load import Arrival, LoadConfig, Locustfile, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import Event
 from faultlab.history.operations import pair_events
+from faultlab.load.collection import merge_history
 from faultlab.load.main import find_config_problem
-from faultlab.load.recorder import history_path, late_path, merge_history
+from faultlab.load.recorder import history_path, late_path
 from faultlab.load.service.errors import LocustfileError, UserCode
 from faultlab.load.service.outcomes import classify_failure
 from faultlab.load.service.own_file import import_globals
