@@ -44,6 +44,7 @@
     - openapi.md
     - your-own-service.md
     - load.md
+    - distributed-load.md
     - steady-state.md
     - audits.md
     - leaks.md

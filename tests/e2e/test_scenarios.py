@@ -27,15 +27,15 @@ OF_A_SYSTEM = frozenset(
         "etcd-leader-partition",
         "lock-holder-pauses",
         "partition-during-a-move",
-        "paxos-duelling-proposers",
         "raft-node-loss",
     }
 )
-"""One of each system: what CI tries on a cluster."""
+"""One of each system: what CI tries on a cluster, beside `raft-distributed-load` in its own module."""
 OF_A_FAMILY = frozenset(
     {
         *OF_A_SYSTEM,
         "celebrity-reads",
+        "paxos-duelling-proposers",
         "raft-leader-paused",
         "raft-clock-jump",
         "redis-sentinel-split-brain",

@@ -10,7 +10,7 @@ CHAPTERS: Final[Mapping[str, str]] = {
     "Consistency Models": "etcd-serializable-reads quorum-stale-reads quorum-read-goes-back "
     "quorum-clients-* multi-leader-causal multi-leader-as-it-comes",
     "Consensus Protocols": "*-proposers *-leader-partition raft-failover-* flapping-link* majority-lost "
-    "raft-limit",
+    "raft-limit raft-distributed-load",
     "Data Partitioning & Replication": "quorum-* node-* celebrity-* moving-hot-spot sequential-ids zipf "
     "slow-node directory-fails-over partition-during-a-move redis-sentinel-* postgres-* multi-leader-* "
     "consistent-hashing redis-cluster-* valkey-*",

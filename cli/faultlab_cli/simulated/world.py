@@ -191,7 +191,7 @@ class SimulatedEnvironment:
         # The load follows a redirect only to an address that it knows, so it needs the members' own.
         members = tuple(PeerAddress(name, name) for name in self.sim.machines)
         config = build_load_config(LoadTest.parse(manifest), members, self.seed)
-        config = msgspec.structs.replace(config, workers=1, data_dir=str(self.directory))
+        config = msgspec.structs.replace(config, workers=1, worker_pods=None, data_dir=str(self.directory))
         self._users = SimulatedLoad(self.sim, config, self._pod, self.now)
         self._load_started_at = self.now()
         self.recorder.load_start_ns = parse_wall_ns(self._load_started_at)
@@ -295,6 +295,8 @@ def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
     for field in ("nemesis", "changes", "flapping", "dryRun"):
         if any(spec.get(field) for spec in specs):
             unsupported_features.add(field)
+    if any(spec.get("clients") == "split" for spec in specs):
+        unsupported_features.add("clients: split")  # One simulated process runs all users.
     if scenario.spec.search:
         raise NotSimulatedError(
             "the simulation's virtual time has no highest rate for load.findLimit to find"

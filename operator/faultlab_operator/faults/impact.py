@@ -7,6 +7,7 @@ from typing import Final
 
 from faultlab.contract.replacement import Replacement, SuccessorPod
 from faultlab_operator.common.containers import list_container_statuses
+from faultlab_operator.common.load_pods import find_load_name
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.faults import FAULTS
@@ -47,7 +48,7 @@ def find_replaced_pods(fault: FaultResource, cache: Cache) -> list[str]:
     if scope.system.kind != EXTERNAL_SYSTEM_KIND:
         return []
     gone = FAULTS[fault.kind_name].touches(fault) - {*scope.members, *scope.load_pods}
-    return sorted(name for name in gone if not name.endswith("-load"))
+    return sorted(name for name in gone if find_load_name(name) is None)
 
 
 def find_pods_being_replaced(fault: FaultResource, faults: Iterable[FaultResource]) -> set[str]:

@@ -11,6 +11,7 @@ from faultlab_operator.common.containers import (
     find_serving_ports,
     list_container_names,
 )
+from faultlab_operator.common.load_pods import list_load_pod_names
 from faultlab_operator.common.workloads import split_ordinal
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults.contract import Scope
@@ -227,14 +228,14 @@ def _list_load_pods(fault: FaultResource, system: Key, cache: Cache) -> tuple[st
     A scenario's fault leaves out the loads beside the scenario's own, unless it names them. Their packets
     must not prove it, and their restarts must not interrupt it.
     """
-    loads: list[str] = []
+    pods: dict[str, list[str]] = {}
     own: list[str] = []
     for load in cache.list("LoadTest", system.namespace):
         loaded = (load.get("spec") or {}).get("system") or {}
         if (loaded.get("kind"), loaded.get("name")) == (system.kind, system.name):
-            loads.append(load["metadata"]["name"])
+            name = load["metadata"]["name"]
+            pods[name] = list_load_pod_names(name, load["spec"].get("workerPods"))
             if fault.scenario and (load["metadata"].get("labels") or {}).get(SCENARIO) == fault.scenario.name:
-                own.append(load["metadata"]["name"])
-    if own:
-        loads = [name for name in loads if name in (*own, *fault.spec.named_loads)]
-    return tuple(f"{name}-load" for name in loads)
+                own.append(name)
+    loads = [name for name in pods if not own or name in (*own, *fault.spec.named_loads)]
+    return tuple(pod for name in loads for pod in pods[name])

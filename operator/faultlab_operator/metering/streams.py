@@ -86,7 +86,7 @@ class Streams:
         flows = list(self._iter_load_flows())
         for trace in self._traces.by_uid.values():
             if trace.pod.is_load:
-                flows += [flow for key, flow in trace.flows.items() if key.address != NODE or key.is_client]
+                flows += [flow for key, flow in trace.flows.items() if self._is_sent_by_users(key)]
         first_times_s: list[float] = []
         last_times_s: list[float] = []
         for flow in flows:
@@ -96,6 +96,11 @@ class Streams:
         if not first_times_s:
             return None
         return Span(min(first_times_s), max(last_times_s))
+
+    def _is_sent_by_users(self, key: FlowKey) -> bool:
+        """Returns whether a load pod's flow is neither a poll nor a worker's link to its master."""
+        peer = self._traces.get_pod_by_address(key.address)
+        return (key.address != NODE or key.is_client) and not (peer and peer.is_load)
 
     def _iter_load_flows(self) -> Iterator[Flow]:
         """Yields the members' flows whose peer is the load's pod."""

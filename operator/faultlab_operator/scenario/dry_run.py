@@ -58,6 +58,7 @@ async def find_refusals(services: Services, scenario: Scenario, seed: int) -> tu
         *find_unsupported_expectations(scenario, services.cache),
         *find_faults_without_targets(scenario),
         *find_hit_by_errors(scenario),
+        *find_splits_without_worker_pods(scenario),
     ]
     if scenario.spec.load is None:
         problems += find_unrecorded_systems(scenario, services.cache)
@@ -122,6 +123,17 @@ def find_faults_without_targets(scenario: Scenario) -> list[str]:
         "is for: write spec.selector: {system: {kind: KIND, name: NAME}}"
         for index, fault in enumerate(faults)
         if "selector" not in fault["spec"]
+    ]
+
+
+def find_splits_without_worker_pods(scenario: Scenario) -> list[str]:
+    """Returns a message for each fault that would split the clients of a load that has only one pod."""
+    if scenario.spec.load is not None and scenario.spec.load.worker_pods:
+        return []
+    return [
+        f"timeline[{index}]: clients: split needs a load with worker pods: write load.workerPods"
+        for index, entry in enumerate(scenario.spec.timeline)
+        if entry.fault.spec.wire().get("clients") == "split"
     ]
 
 

@@ -14,6 +14,7 @@ from faultlab.contract.timeouts import DEFAULT_TIMEOUT_MS, TIMEOUTS
 from faultlab.masking.locustfile import ENDPOINTS, SYSTEM_SECRETS
 from faultlab.masking.manifests import ManifestSecrets
 from faultlab_operator.children.common import build_owner_reference
+from faultlab_operator.common.load_pods import list_load_pod_names
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.loads.locustfile import MAX_VALUE_LENGTH, MAX_VARIABLES
@@ -138,6 +139,12 @@ def get_load_name(scenario: Scenario) -> str:
     That is the name of the system under load, unless the run has chosen another.
     """
     return "" if scenario.spec.load is None else scenario.status.load_name or scenario.spec.load.system.name
+
+
+def list_load_pods(scenario: Scenario) -> list[str]:
+    """Returns the names of the pods of the scenario's LoadTest; empty without a load."""
+    load = scenario.spec.load
+    return [] if load is None else list_load_pod_names(get_load_name(scenario), load.worker_pods)
 
 
 def build_load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:

@@ -6,7 +6,6 @@ from typing import Any, Final, NamedTuple
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultGap, FaultRecord
-from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.pod_problems import find_awaited_images
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Cache, Key
@@ -20,6 +19,7 @@ from faultlab_operator.scenario.manifests import (
     get_loaded_system,
     get_own_systems,
     list_fault_keys,
+    list_load_pods,
     loads_a_service,
 )
 from faultlab_operator.scenario.other_loads import describe_rival_run
@@ -95,14 +95,14 @@ def observe_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) ->
     # itself has started.
     trusted_status = status if resource.get("phase") not in (None, "Waiting", "Starting") else None
     profile = _load_profile(scenario, cache)
-    pod = cache.get("Pod", scenario.metadata.namespace, get_load_pod_name(get_load_name(scenario)))
+    pods = [cache.get("Pod", scenario.metadata.namespace, name) for name in list_load_pods(scenario)]
     return ObservedLoad(
         exists=True,
         foreign=describe_rival_run(scenario, cache, obj),
         status=trusted_status,
         failed=failed,
         complaint=ready.get("message", "") if ready.get("reason") in CANNOT_START else "",
-        awaited_images=find_awaited_images([pod] if pod else []),
+        awaited_images=find_awaited_images(list(filter(None, pods))),
         late_ms=profile.late_ms,
         min_operations_per_fault=profile.min_operations_per_fault,
         defers_writes=profile.defers_writes,

@@ -20,7 +20,6 @@ from faultlab.contract.run import FaultRecord
 from faultlab.contract.run_files import RUN_FILE
 from faultlab.masking.manifests import ManifestSecrets
 from faultlab.masking.runs import RunMasker
-from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.pod_problems import (
     READY_TIMEOUT,
     UnreadyContainer,
@@ -69,8 +68,8 @@ from faultlab_operator.scenario.fault_hooks import create_run_hooks
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.manifests import (
     get_all_systems,
-    get_load_name,
     get_loaded_system,
+    list_load_pods,
     list_member_pods,
 )
 from faultlab_operator.scenario.nemesis.abilities import describe_left_out, find_impossible_faults
@@ -276,7 +275,7 @@ class OngoingRun:
 
     def _iter_all_pods(self, scenario: Scenario) -> Iterator[Object]:
         """Yields the pods of the run's systems and of its load, and those that its faults are removing."""
-        keys = [(self._namespace, get_load_pod_name(get_load_name(scenario)))]
+        keys = [(self._namespace, name) for name in list_load_pods(scenario)]
         for fault in observe_faults(scenario, self._services.cache).values():
             removed = fault.record.replacement.removed if fault.record.replacement else ()
             keys += [(self._namespace, pod.name) for pod in removed]

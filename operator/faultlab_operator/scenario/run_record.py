@@ -134,7 +134,12 @@ def compute_client_sides(fault: FaultRecord, members: tuple[str, ...]) -> tuple[
     """
     if not fault.cut_off:
         return tuple((name,) for name in members) if fault.cut_edges else (members,)
-    kept_from = {edge.target for edge in fault.cut_edges if edge.source not in members}
+    unreached: dict[str, set[str]] = {}
+    for edge in fault.cut_edges:
+        if edge.source not in members:
+            unreached.setdefault(edge.source, set()).add(edge.target)
+    # Under `clients: split`, each side has worker pods of its own.
+    kept_from = set.intersection(*unreached.values()) if unreached else set()
     rest = tuple(name for name in members if name not in fault.cut_off)
     return tuple(side for side in (fault.cut_off, rest) if set(side) - kept_from)
 

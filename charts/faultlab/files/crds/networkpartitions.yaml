@@ -493,11 +493,14 @@ spec:
               clients:
                 default: both
                 description: 'Which side load clients reach: both, or only the majority''s or the minority''s
-                  members.'
+                  members. split: each worker pod of a load reaches only one side. They are dealt to the
+                  sides in turn, the largest first; where the nodes'' labels define zones, each stays
+                  with its own zone''s members.'
                 enum:
                 - both
                 - majority
                 - minority
+                - split
                 type: string
               duration:
                 description: How long the cut lasts; more than 0s and at most 1h.
@@ -1020,7 +1023,8 @@ spec:
                   type: array
                 maxProperties: 128
                 type: object
-                description: The members of each zone, as the nodes' labels gave them.
+                description: 'The members of each zone, as the nodes'' labels gave them; for clients:
+                  split, also the worker pods.'
               cutMatrix:
                 description: In place of more than 512 cutEdges.
                 properties:

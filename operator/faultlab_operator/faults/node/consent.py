@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Final
 
 from faultlab.contract.labels import CHAOS, SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab_kube.objects import get_labels
+from faultlab_operator.common.load_pods import is_worker_pod_name
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.node.resource import HitPod, NodeFault
@@ -87,10 +88,13 @@ def _check_pod(pod: HitPod, fault: NodeFault, cache: Cache) -> None:
 
 
 def _holds_history(pod: Object, fault: NodeFault, cache: Cache) -> bool:
-    """Returns whether the pod is a run's load, or a member that stands in for one."""
+    """Returns whether the pod is a run's load, or a member that stands in for one.
+
+    A worker pod is not: its master collects its history while it runs.
+    """
     metadata = pod["metadata"]
     for owner in metadata.get("ownerReferences") or ():
-        if owner["kind"] == "LoadTest":
+        if owner["kind"] == "LoadTest" and not is_worker_pod_name(metadata["name"]):
             return SCENARIO in get_labels(cache.get("LoadTest", metadata["namespace"], owner["name"]) or {})
     labels = get_labels(pod)
     system = cache.get(labels.get(SYSTEM_KIND, ""), metadata["namespace"], labels.get(SYSTEM_NAME, ""))

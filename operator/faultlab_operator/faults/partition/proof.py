@@ -21,6 +21,7 @@ from faultlab_operator.common.edges import (
     restrict_edges,
     to_pairs,
 )
+from faultlab_operator.common.load_pods import find_load_name, get_load_pod_name, is_worker_pod_name
 from faultlab_operator.faults.cluster_ips import prove_with_services
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.datagram_probes import probe
@@ -47,11 +48,11 @@ async def _prove_between_pods(
 ) -> Proof:
     """Probes that only the cut edges drop datagrams or, if not `active`, that all edges deliver them.
 
-    Above `MAX_FULLY_PROBED` members, only a sample is probed.
+    Above `MAX_FULLY_PROBED` members or load pods, only a sample is probed.
     """
     cut_edges = restrict_edges(partition.status.unheard, scope.pods)
     others = _find_uncut_edges(scope, cut_edges)
-    sampled = len(scope.members) > MAX_FULLY_PROBED
+    sampled = max(len(scope.members), len(scope.load_pods)) > MAX_FULLY_PROBED
     choose = choose_covering_sample if sampled else to_pairs
     probed = [Edge(*pair) for pair in choose(cut_edges)]
     control = [Edge(*pair) for pair in choose(others)]
@@ -77,11 +78,13 @@ async def _prove_between_pods(
 def _find_uncut_edges(scope: Scope, cut: SourcesByTarget) -> SourcesByTarget:
     """Returns the uncut edges among running members, and between them and load pods.
 
-    Edges between two load pods are left out, because load pods do not talk to each other.
+    Of the edges between load pods, only those between a worker pod and its master carry anything.
     """
     running = frozenset(name for name, pod in scope.pods.items() if pod.is_running)
     members = running.intersection(scope.members)
-    return {
-        name: (running if name in members else members).difference(cut.get(name, ()), [name])
-        for name in running
-    }
+    heard = {name: running if name in members else members for name in running}
+    for worker in filter(is_worker_pod_name, running - members):
+        if (master := get_load_pod_name(find_load_name(worker) or "")) in running:
+            heard[worker] |= {master}
+            heard[master] |= {worker}
+    return {name: sources.difference(cut.get(name, ()), [name]) for name, sources in heard.items()}

@@ -24,7 +24,7 @@ TopologyType = Literal[
     "isolate", "halves", "minority", "bridge", "majoritiesRing", "oneWay", "groups", "zones", "clients"
 ]
 Direction = Literal["both", "in", "out"]
-ClientSide = Literal["both", "majority", "minority"]
+ClientSide = Literal["both", "majority", "minority", "split"]
 
 
 class Topology(Model):
@@ -180,7 +180,9 @@ class NetworkPartitionSpec(FaultSpec):
     topology: Topology
     clients: ClientSide = Field(
         default="both",
-        description="Which side load clients reach: both, or only the majority's or the minority's members.",
+        description="Which side load clients reach: both, or only the majority's or the minority's members. "
+        "split: each worker pod of a load reaches only one side. They are dealt to the sides in turn, the "
+        "largest first; where the nodes' labels define zones, each stays with its own zone's members.",
     )
     flapping: Flapping | None = None
     duration: Duration = Field(description="How long the cut lasts; more than 0s and at most 1h.")
@@ -273,7 +275,10 @@ class NetworkPartitionStatus(FaultStatus):
         description="Members that joined later. Each is put on the largest side that is not cut off.",
     )
     zones: dict[str, Annotated[list[StatusName], Field(max_length=MAX_PODS)]] | None = Field(
-        default=None, max_length=128, description="The members of each zone, as the nodes' labels gave them."
+        default=None,
+        max_length=128,
+        description="The members of each zone, as the nodes' labels gave them; for clients: split, also the "
+        "worker pods.",
     )
     cut_edges: list[Cut] = Field(
         default_factory=list,

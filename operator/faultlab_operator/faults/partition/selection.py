@@ -7,7 +7,7 @@ what can never be done, and NotYet for what may be possible soon.
 import itertools
 import random
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain
 
 from faultlab.contract.run import CutEdge
@@ -15,6 +15,7 @@ from faultlab_chaos.contract import grudges
 from faultlab_chaos.contract.errors import GrudgeError
 from faultlab_chaos.contract.grudges import Edge, Grudge
 from faultlab_operator.common.edges import MAX_LISTED, collect_endpoints, count_edges
+from faultlab_operator.common.load_pods import find_load_name, is_worker_pod_name
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.workloads import MAX_NAMED, abbreviate_names, summarize_pods
 from faultlab_operator.core.nodes import ZONE_LABEL
@@ -69,6 +70,8 @@ def choose(partition: NetworkPartition, scope: Scope, others: tuple[NetworkParti
     status = partition.status
     if partition.spec.needs_node_labels and status.zones is None:
         status.zones = group_by_zone_label(partition.spec.topology, scope)
+        if partition.spec.clients == "split":
+            _add_worker_pods(status.zones, partition.spec.topology, scope)
     selection = select(partition.spec, scope.roster, scope.load_pods, status.seed or 0, status.zones)
     status.members = list(scope.members)
     record_selection(partition, scope, selection)
@@ -96,7 +99,7 @@ def select(
 ) -> Selection:
     """Resolves the spec's roles and topology to a cut. Raises Refusal or NotYet.
 
-    `zones` lists the members of each zone, as the nodes' labels define them.
+    `zones` lists the members and worker pods of each zone, as the nodes' labels define them.
     """
     if spec.topology.type == "clients":
         return _cut_off_clients(spec, members, load_pods, random.Random(seed))
@@ -106,18 +109,24 @@ def select(
             f"a partition needs {MIN_MEMBERS} members or more and the selector matches "
             f"{len(members.names)}: select a system with more replicas",
         )
+    zones = zones or {}
+    member_zones = {zone: [pod for pod in pods if pod in members.names] for zone, pods in zones.items()}
     try:
         cut_off, grudge = _apply_topology(
-            spec, members, spec.topology.zones or zones or {}, random.Random(seed)
+            spec, members, spec.topology.zones or member_zones, random.Random(seed)
         )
     except GrudgeError as error:
         raise Refusal("BadTopology", str(error)) from error
     check_member_limit(spec, len(cut_off) or len(collect_endpoints(grudge)))
     _check_cuts_something(spec, grudge)
-    unreachable_for_clients = _list_unreachable_for_clients(spec, members, cut_off)
-    if unreachable_for_clients and load_pods:
-        grudge = grudges.merge(grudge, grudges.separate(load_pods, unreachable_for_clients))
-    return Selection(cut_off, grudge, members.leader)
+    selection = Selection(cut_off, grudge, members.leader)
+    reached = _place_clients(spec, members.names, selection, load_pods, zones)
+    cuts = [
+        grudges.separate([pod], unreachable)
+        for pod, side in reached.items()
+        if (unreachable := [name for name in members.names if name not in side])
+    ]
+    return replace(selection, grudge=grudges.merge(grudge, *cuts))
 
 
 def _apply_topology(
@@ -175,12 +184,12 @@ def _cut_off_clients(
     topology = spec.topology
     chosen = members_of(spec.aim(topology.with_), members, rng)
     check_member_limit(spec, len(chosen))
-    clients = [f"{name}-load" for name in dict.fromkeys(topology.loads)] if topology.loads else load_pods
+    for name in topology.loads or ():
+        if name not in map(find_load_name, load_pods):
+            raise NotYet("NoClients", f"no LoadTest {name} loads this system")
+    clients = [pod for pod in load_pods if not topology.loads or find_load_name(pod) in topology.loads]
     if not clients:
         raise NotYet("NoClients", "no LoadTest loads this system, so it has no clients to cut off")
-    for pod in clients:
-        if pod not in load_pods:
-            raise NotYet("NoClients", f"no LoadTest {pod.removesuffix('-load')} loads this system")
     return Selection(
         tuple(chosen), grudges.separate(chosen, clients, topology.direction or "both"), members.leader
     )
@@ -243,23 +252,48 @@ def _check_cuts_something(spec: NetworkPartitionSpec, grudge: Grudge) -> None:
         )
 
 
-def _list_unreachable_for_clients(
-    spec: NetworkPartitionSpec, members: Members, cut_off: Sequence[str]
-) -> list[str]:
-    """Returns the members that load clients must not reach: none for `clients: both`, the cut-off side for
-    `majority`, and otherwise the rest. Raises Refusal if a side is needed and the topology has none.
+def _place_clients(
+    spec: NetworkPartitionSpec,
+    members: Sequence[str],
+    selection: Selection,
+    load_pods: Sequence[str],
+    zones: Mapping[str, list[str]],
+) -> dict[str, Sequence[str]]:
+    """Returns the members that each load pod may reach, for the pods that `spec.clients` puts on one side.
+
+    Raises Refusal if the topology has no sides, and NotYet if there are no worker pods to split.
     """
     if spec.clients == "both":
-        return []
+        return {}
+    cut_off = selection.cut_off
     if not cut_off:
         raise Refusal(
             "NoSides",
             f"topology {spec.topology.type} has no majority and minority for clients: {spec.clients}: "
             "write clients: both",
         )
-    if spec.clients == "majority":
-        return list(cut_off)
-    return [name for name in members.names if name not in cut_off]
+    rest = tuple(name for name in members if name not in cut_off)
+    if spec.clients != "split":
+        return dict.fromkeys(load_pods, rest if spec.clients == "majority" else cut_off)
+    workers = list(filter(is_worker_pod_name, load_pods))
+    if not workers:
+        raise NotYet(
+            "NoClients", "clients: split needs a load with worker pods: write workerPods in the load"
+        )
+    sides = sorted(_find_groups(members, selection) or filter(None, (rest, cut_off)), key=len, reverse=True)
+    neighbours = {pod: set(pods) for pods in zones.values() for pod in pods}
+    turns = itertools.cycle(sides)
+    reached: dict[str, Sequence[str]] = {}
+    for pod in workers:
+        own_sides = [side for side in sides if neighbours.get(pod, set()).intersection(side)]
+        reached[pod] = own_sides[0] if own_sides else next(turns)
+    return reached
+
+
+def _find_groups(members: Sequence[str], selection: Selection) -> tuple[tuple[str, ...], ...]:
+    """Returns the groups of members that are fully cut off from each other; empty if there are none."""
+    cut = [CutEdge(edge.source, edge.target) for edge in selection.edges]
+    return Reachability(members, cut).find_groups() or ()
 
 
 def _describe(spec: NetworkPartitionSpec, scope: Scope, selection: Selection) -> str:
@@ -294,10 +328,7 @@ def _describe_groups(scope: Scope, selection: Selection) -> str:
     With at most two groups, shows the cut-off side and the rest, or `each | some others` if there is no such
     side.
     """
-    cut: list[CutEdge] = []
-    for target, sources in selection.grudge.items():
-        cut += [CutEdge(source, target) for source in sources]
-    groups = Reachability(scope.members, cut).find_groups() or ()
+    groups = _find_groups(scope.members, selection)
     isolates_both = len(groups) == len(selection.cut_off) == len(scope.members)
     if len(groups) <= 2 and not isolates_both:
         if not selection.cut_off:
@@ -344,6 +375,13 @@ def group_by_zone_label(topology: Topology, scope: Scope) -> dict[str, list[str]
             )
         zones.setdefault(zone, []).append(name)
     return zones
+
+
+def _add_worker_pods(zones: dict[str, list[str]], topology: Topology, scope: Scope) -> None:
+    """Adds each running worker pod to its node's zone, if that zone has members."""
+    for name in filter(is_worker_pod_name, scope.load_pods):
+        labels = scope.node_labels.get(scope.pods[name].node, {}) if name in scope.pods else {}
+        zones.get(labels.get(topology.zone_label or ZONE_LABEL, ""), []).append(name)
 
 
 def cut_zones(

@@ -13,6 +13,7 @@ from faultlab.contract.member import Weight
 from faultlab.contract.replacement import Replacement
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.text import format_count
+from faultlab_operator.common.load_pods import is_worker_pod_name
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.common.workloads import MAX_NAMED
@@ -290,9 +291,9 @@ def derive_effect(fault: FaultRecord) -> FaultEffect | None:
         killed = tuple(sorted(fault.onsets or fault.pods or ()))
         return FaultEffect(killed=killed, may_restart=not fault.kept_down)
     if 0 < len(fault.cut_edges) <= MAX_EDGES:
-        members = sorted(
-            {edge.source for edge in fault.cut_edges} | {edge.target for edge in fault.cut_edges}
-        )
+        pods = {edge.source for edge in fault.cut_edges} | {edge.target for edge in fault.cut_edges}
+        # Worker pods on different sides still reach each other, and would blur the sides.
+        members = sorted(pod for pod in pods if not is_worker_pod_name(pod))
         sides = Reachability(members, fault.cut_edges).find_groups()
         if sides is not None and len(sides) == 2:
             smaller, larger = sorted(sides, key=len)

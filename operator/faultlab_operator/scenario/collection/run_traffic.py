@@ -9,7 +9,6 @@ from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.pod_traffic import FaultTraffic, Link
 from faultlab.contract.probe_ports import PROBES_PER_S
 from faultlab.contract.run import FaultRecord
-from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
@@ -18,7 +17,7 @@ from faultlab_operator.loads.dashboards import find_dashboards
 from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.links import find_links
 from faultlab_operator.metering.traces import Pod
-from faultlab_operator.scenario.manifests import format_fault_name, get_load_name
+from faultlab_operator.scenario.manifests import format_fault_name, list_load_pods
 from faultlab_operator.scenario.nemesis.plan import ScriptedFault, plan_faults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
@@ -47,7 +46,7 @@ class RunTraffic:
         self._services = services
         self._scenario = scenario
         self._systems = systems
-        self._groups = {get_load_pod_name(get_load_name(scenario)): ""}
+        self._groups = dict.fromkeys(list_load_pods(scenario), "")
         """The group of each pod that was ever part of the run, by name. A terminating pod may still serve."""
         self._store_members: set[str] = set()
         self._sampler = TrafficSampler(agents, self._iter_grouped_pods, self._list_dashboard_pods)

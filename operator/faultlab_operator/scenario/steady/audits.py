@@ -32,7 +32,8 @@ def get_audits_limit_s(spec: ScenarioSpec) -> float:
     """Returns the longest time that audits add to the end of a load."""
     if spec.load is None or spec.load.locustfile is None:
         return 0.0
-    rounds = 1 if spec.load.workers == 1 else 2  # The master's listeners run after those of the workers.
+    # The master's listeners run after those of the workers.
+    rounds = 2 if spec.load.workers > 1 or spec.load.worker_pods else 1
     return _recovery_limit_s(spec) + rounds * (get_audit_timeout_s(spec) + GRACE_S)
 
 

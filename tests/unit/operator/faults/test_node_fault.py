@@ -203,6 +203,15 @@ def add_load(lab: NodeLab, labels: dict[str, str]) -> None:
     lab.change("LoadTest", "demo", labels=labels)
 
 
+async def test_a_node_with_a_runs_worker_pod_may_be_lost(lab: NodeLab) -> None:
+    lab.pod("demo-load-worker-0", "10.2.1.9", "node-2", component="load-worker")
+    lab.change("Pod", "demo-load-worker-0", ownerReferences=[{"kind": "LoadTest", "name": "demo"}])
+    lab.change("LoadTest", "demo", labels=IN_A_RUN)
+    status = await lab.decide(nodes=["node-2"])
+    assert status["state"] != "Refused"
+    assert "demo-load-worker-0" in [pod["name"] for pod in status["pods"]]
+
+
 def add_lock_member(lab: NodeLab, name: str, labels: dict[str, str]) -> None:
     metadata = {"name": "locks", "namespace": NAMESPACE, "labels": labels}
     lab.kube.put({"kind": "LockComparison", "metadata": metadata, "spec": {"backends": [{"type": "etcd"}]}})

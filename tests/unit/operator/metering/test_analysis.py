@@ -99,6 +99,21 @@ def met(talks, fault, seed=0, **options):
     return measured(talks, fault, seed, **options)[0].analyze_fault(fault, 0).met
 
 
+def test_what_a_master_and_its_worker_exchange_is_no_load():
+    talks = [work("worker", "web-0", 0.1), Talk("worker", "load", 0.5)]
+    ticks, traces = readings_of(talks, 0), Traces()
+    pods = [Pod(name, name, (name,), group) for name, group in (GROUPS | {"worker": ""}).items()]
+    for tick in range(60):
+        flows = {
+            pod.name: [flow_of(*key, sent) for key, sent in ticks[tick, pod.name].items()] for pod in pods
+        }
+        traces.add(
+            EPOCH + tick / 2, pods, {name: MeterReading(tuple(flows[name]), tick == 0) for name in flows}
+        )
+    span = TrafficAnalysis(traces, [], 0)._streams.load
+    assert (span.start_s - EPOCH, span.end_s - EPOCH) == pytest.approx((LOAD, END), abs=1)
+
+
 def in_all_phases(talks, fault):
     return {met(talks, fault, seed) for seed in range(6)}
 
