@@ -1,193 +1,165 @@
-"""How much the load's clients do, with 1 to 4 workers and beside redis-py: operations a second, CPU for each.
+"""What a load costs: beside stock Locust with redis-py, and in its master and the operator.
 
     python benchmarks/load.py --json results/benchmarks/load.json
-    python benchmarks/load.py --workers 1 --rounds 3
+    python benchmarks/load.py --only pods --rounds 5
 
-All talk to one redis-server on loopback, half reads and half writes, each user sending its next operation
-once the last was answered. `redis-py` is a locustfile as people write it; the lab's clients write a history
-besides. Rounds alternate between them; medians count.
+`processes` and `pods` send half reads and half writes to a Redis on loopback. Each process has the same
+number of users, who send their next operation once the last was answered. Stock Locust runs a locustfile as
+people write it; the lab's clients write a history besides. An operation's CPU time is that of master and
+workers together, and includes its share of the final read and of merging and serving the history. Rounds
+alternate between the loads; medians count. A pod is a `faultlab-load` on loopback.
+
+`master` measures the master alone, first almost idle and then at a constant rate. The difference, and the
+end of the load, are the operations' cost. `operator` runs a Scenario in the embedded world. Its cost for an
+operation is all that it uses after the load, so it includes a run's fixed cost. For both, the cost of a
+worker is the difference between 2 and 20 worker pods.
 """
 
 import argparse
 import json
-import os
-import shutil
 import sys
-import tempfile
-import time
-import urllib.request
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from pathlib import Path
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
+from functools import partial
 from statistics import median
-from typing import NamedTuple
 
-from side_by_side.processes import BenchmarkError, Process, await_that, free_ports
-from side_by_side.servers import executable
+from load_parts.loopback import Load, run_lab, run_stock
+from load_parts.operator_usage import measure_operator
+from side_by_side.processes import BenchmarkError
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 
 from common.arguments import file_argument
 
-PLAIN = "redis-py"
-SETTLE_S = 2.0
-GOAL_RATIO = 3.0
-"""The target: how many times redis-py's throughput one worker should reach."""
-LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]
-_TICKS = os.sysconf("SC_CLK_TCK")
+WORKER_COUNTS = [2, 20]
+IDLE_RATE = 20
+BUSY_RATE = 5000
+
+Table = dict[str, dict[str, float]]
+"""Figures by row and column."""
 
 
-class Round(NamedTuple):
-    """The results of one load."""
+def compare(
+    loads: Mapping[str, Callable[[], AbstractContextManager[Load]]], options: argparse.Namespace
+) -> Table:
+    """Measures the loads in turns. `times_stock` compares operations per CPU second with the first load."""
+    rounds: dict[str, list[dict[str, float]]] = {name: [] for name in loads}
+    for number in range(options.rounds):
+        for name in reversed(list(loads)) if number % 2 else loads:
+            with loads[name]() as load:
+                steady = load.measure(options.seconds)
+                ending = load.finish() if load.page else None
+            ending_us = ending.cpu_s / ending.operations * 1e6 if ending else 0.0
+            rounds[name].append({
+                "per_second": steady.operations / steady.seconds,
+                "cores": steady.cpu_s / steady.seconds,
+                "cpu_us": steady.cpu_s / steady.operations * 1e6 + ending_us,
+                "of_it_ending_us": ending_us,
+            })  # fmt: skip
+    table: Table = {}
+    for name, rows in rounds.items():
+        table[name] = {column: median(row[column] for row in rows) for column in rows[0]}
+        table[name]["times_stock"] = next(iter(table.values()))["cpu_us"] / table[name]["cpu_us"]
+    return table
 
-    per_second: float
-    cpu_us: float
-    """Summed over its processes, per operation."""
-    cores: float
+
+def measure_processes(options: argparse.Namespace) -> Table:
+    """Compares a load in one pod with Locust in one process."""
+    loads = {"stock, 1 process": partial(run_stock, options.users)}
+    for count in options.workers:
+        loads[f"lab, workers: {count}"] = partial(run_lab, options.users * count, workers=count)
+    return compare(loads, options)
+
+
+def measure_pods(options: argparse.Namespace) -> Table:
+    """Compares loads in one and in four worker pods with distributed Locust."""
+    loads = {
+        "stock, 4 workers": partial(run_stock, options.users * 4, workers=4),
+        "lab, workerPods: 4": partial(run_lab, options.users * 4, pods=4),
+        "lab, workerPods: 1": partial(run_lab, options.users, pods=1),
+    }
+    table = compare(loads, options)
+    four = table["lab, workerPods: 4"]
+    four["percent_above_one_pod"] = (four["cpu_us"] / table["lab, workerPods: 1"]["cpu_us"] - 1) * 100
+    return table
+
+
+def measure_master(options: argparse.Namespace) -> Table:
+    """Measures the CPU time and the resident memory of the master, for each number of worker pods."""
+    table: Table = {}
+    for count in WORKER_COUNTS:
+        with run_lab(options.users, pods=count, rate=IDLE_RATE) as load:
+            idle = load.measure(2 * options.seconds)
+            idle_mib = load.master.resident_mb()
+            load.offer(BUSY_RATE)
+            busy = load.measure(2 * options.seconds)
+            ending = load.finish()
+            peak_mib = load.master.resident_mb(peak=True)
+        idle_share = idle.master_cpu_s / idle.seconds
+        running_s = (busy.master_cpu_s - idle_share * busy.seconds) / busy.operations
+        ending_s = (ending.master_cpu_s - idle_share * ending.seconds) / ending.operations
+        table[f"{count} workers"] = {
+            "operations": ending.operations,
+            "cpu_ms_per_s": idle_share * 1e3,
+            "cpu_us_per_operation": (running_s + ending_s) * 1e6,
+            "of_it_ending_us": ending_s * 1e6,
+            "mib": idle_mib,
+            "bytes_per_operation": (peak_mib - idle_mib) * 2**20 / ending.operations,
+        }
+    return add_cost_of_a_worker(table)
+
+
+def add_cost_of_a_worker(table: Table) -> Table:
+    """Returns the table of WORKER_COUNTS with a row for what each further worker adds."""
+    few, many = table.values()
+    added = WORKER_COUNTS[1] - WORKER_COUNTS[0]
+    return table | {
+        "each worker": {name: (many[name] - few[name]) / added for name in ("cpu_ms_per_s", "mib")}
+    }
+
+
+PARTS: dict[str, Callable[[argparse.Namespace], Table]] = {
+    "processes": measure_processes,
+    "pods": measure_pods,
+    "master": measure_master,
+    "operator": lambda _: add_cost_of_a_worker(measure_operator(WORKER_COUNTS)),
+}
+
+
+def print_table(title: str, table: Table) -> None:
+    columns = list(dict.fromkeys(column for row in table.values() for column in row))
+    print(f"\n{title:<20}" + "".join(f"  {column:>10}" for column in columns))
+    for name, row in table.items():
+        cells = [
+            (f"{row[column]:,.2f}" if column in row else "").rjust(max(len(column), 10)) for column in columns
+        ]
+        print(f"{name:<20}  {'  '.join(cells)}", flush=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--workers", type=int, nargs="+", default=[1, 2, 3, 4], metavar="N")
-    parser.add_argument("--users", type=int, default=40)
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=4.0, help="measured of each round")
+    parser.add_argument("--only", nargs="+", choices=PARTS, default=list(PARTS))
+    parser.add_argument("--workers", type=int, nargs="+", default=[1], metavar="N", help="for `processes`")
+    parser.add_argument("--users", type=int, default=40, help="of each process; for `master`, of all")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=3.0, help="measured of each round")
     parser.add_argument("--json", type=file_argument, help="write the results here")
-    arguments = parser.parse_args()
+    options = parser.parse_args()
+    if min(options.rounds, options.seconds, *options.workers) < 1 or options.users < max(WORKER_COUNTS):
+        parser.error(f"--users must be at least {max(WORKER_COUNTS)}, and the other numbers at least 1")
     end_descendants_with_me()
+    results: dict[str, Table] = {}
     try:
-        with tempfile.TemporaryDirectory(prefix="load-bench-") as name:
-            rounds = _measure(arguments, Path(name))
-    except BenchmarkError as error:
+        for part in options.only:
+            results[part] = PARTS[part](options)
+            print_table(part, results[part])
+    except (BenchmarkError, OSError) as error:
         sys.exit(f"load.py: {error}")
-    results: dict[str, dict[str, float]] = {}
-    for who, measured in rounds.items():
-        medians = [round(median(column), 2) for column in zip(*measured, strict=True)]
-        results[who] = Round(*medians)._asdict()
-    for who, found in results.items():
-        print(f"{who:>10}: {found['per_second']:8.0f} operations/s on {found['cores']:.2f} cores,"
-              f" {found['cpu_us']:6.0f} us of CPU for each")  # fmt: skip
-    ratios = {}
-    if "1" in rounds:
-        pairs = list(zip(rounds["1"], rounds[PLAIN], strict=True))
-        ratios = {
-            "per_second": round(median(ours.per_second / plain.per_second for ours, plain in pairs), 2),
-            "cpu": round(median(plain.cpu_us / ours.cpu_us for ours, plain in pairs), 2),
-        }
-        print(f"one worker does {ratios['per_second']} times what redis-py does ({GOAL_RATIO:g} wanted), and "
-              f"{ratios['cpu']} times as much with the same CPU")  # fmt: skip
-    if arguments.json:
-        arguments.json.parent.mkdir(parents=True, exist_ok=True)
-        arguments.json.write_text(
-            json.dumps({"rounds": arguments.rounds, "medians": results, "ratios": ratios})
-        )
-
-
-def _measure(arguments: argparse.Namespace, directory: Path) -> dict[str, list[Round]]:
-    loads = [PLAIN, *map(str, arguments.workers)]
-    found: dict[str, list[Round]] = {who: [] for who in loads}
-    with _redis(directory) as port:
-        for number in range(arguments.rounds):
-            for who in loads if number % 2 == 0 else reversed(loads):
-                folder = directory / f"{who}-{number}"
-                folder.mkdir()
-                start = _plain if who == PLAIN else _ours
-                with start(folder, port, arguments.users, who) as (process, done):
-                    found[who].append(_round(process, done, arguments.seconds))
-                shutil.rmtree(folder)
-    return found
-
-
-def _round(process: Process, done: Callable[[], int], seconds: float) -> Round:
-    await_that(lambda: done() > 0, "the first operation")
-    time.sleep(SETTLE_S)
-    began_s = time.monotonic()
-    before = done()
-    cpu_before_s = _cpu_s(process.pid)
-    time.sleep(seconds)
-    took_s = time.monotonic() - began_s
-    operations = done() - before
-    cpu_s = _cpu_s(process.pid) - cpu_before_s
-    return Round(operations / took_s, cpu_s / operations * 1e6, cpu_s / took_s)
-
-
-def _cpu_s(pid: int) -> float:
-    """Returns the CPU seconds of a process and its running children."""
-    total = 0.0
-    for stat in Path("/proc").glob("[0-9]*/stat"):
-        try:
-            fields = stat.read_text().rpartition(")")[2].split()
-        except OSError:
-            continue
-        if int(stat.parent.name) == pid or int(fields[1]) == pid:
-            total += (int(fields[11]) + int(fields[12])) / _TICKS
-    return total
-
-
-@contextmanager
-def _redis(directory: Path) -> Iterator[int]:
-    program = executable("redis")
-    (port,) = free_ports(1)
-    server = Process(
-        [program, "--port", str(port), "--save", "", "--dir", str(directory)], directory / "redis.log"
-    )
-    try:
-        await_that(lambda: b"Ready to accept" in server.log.read_bytes(), "redis-server")
-        yield port
-    finally:
-        server.stop()
-
-
-@contextmanager
-def _plain(folder: Path, port: int, users: int, _who: str) -> Iterator[tuple[Process, Callable[[], int]]]:
-    (page,) = free_ports(1)
-    file = Path(__file__).with_name("load_parts") / "redis_py.py"
-    command = [
-        "env", f"REDIS_PORT={port}", sys.executable, "-m", "locust", "--locustfile", str(file), "--autostart",
-        "--users", str(users), "--spawn-rate", str(users), "--web-host", "127.0.0.1", "--web-port", str(page),
-    ]  # fmt: skip
-    with _running(command, folder) as process:
-        yield process, lambda: int(_get(f"http://127.0.0.1:{page}/done") or 0)
-
-
-@contextmanager
-def _ours(folder: Path, port: int, users: int, workers: str) -> Iterator[tuple[Process, Callable[[], int]]]:
-    (page,) = free_ports(1)
-    config = {
-        "name": "bench", "members": [{"name": "redis", "host": "127.0.0.1", "clientPort": port}],
-        "speaks": "redis", "users": users, "workers": int(workers), "dataDir": str(folder),
-    }  # fmt: skip
-    (folder / "config.json").write_text(json.dumps(config))
-    command = [*LOAD, "--config", str(folder / "config.json"), "--listen", "127.0.0.1", "--port", str(page)]
-
-    def done() -> int:
-        status = json.loads(_get(f"http://127.0.0.1:{page}/faultlab/status") or b"{}")
-        return sum(status.get(outcome, 0) for outcome in ("ok", "fail", "info"))
-
-    with _running(command, folder) as process:
-        yield process, done
-
-
-@contextmanager
-def _running(command: list[str], folder: Path) -> Iterator[Process]:
-    process = Process(command, folder / "log")
-    try:
-        yield process
-    except BenchmarkError as error:
-        raise BenchmarkError(f"{error}; its last words:\n{process.read_log_tail()}") from error
-    finally:
-        process.stop()
-
-
-def _get(url: str) -> bytes | None:
-    """Returns the response's body, or None if the server does not respond yet."""
-    try:
-        with urllib.request.urlopen(url, timeout=10) as answer:
-            return bytes(answer.read())
-    except OSError:
-        return None
+    if options.json:
+        options.json.parent.mkdir(parents=True, exist_ok=True)
+        options.json.write_text(json.dumps(results))
 
 
 if __name__ == "__main__":

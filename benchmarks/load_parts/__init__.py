@@ -1,1 +1,1 @@
-"""The baselines for benchmarks/load.py."""
+"""The baselines and the measurements of benchmarks/load.py and own_locustfile.py."""

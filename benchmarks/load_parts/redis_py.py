@@ -3,12 +3,9 @@
 import os
 import random
 import time
-from typing import Any
 
 import redis
-from flask import jsonify
-from locust import User, constant, events, task
-from locust.env import Environment
+from locust import User, constant, task
 
 PORT = int(os.environ["REDIS_PORT"])
 KEYS = 50
@@ -40,12 +37,3 @@ class RedisUser(User):
             exception=error,
             context={},
         )
-
-
-@events.init.add_listener
-def _on_init(environment: Environment, **_: Any) -> None:
-    if environment.web_ui:
-
-        @environment.web_ui.app.get("/done")
-        def done() -> Any:
-            return jsonify(environment.runner.stats.total.num_requests)

@@ -75,10 +75,10 @@ class Process:
         fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / _CLOCK_TICKS
 
-    def resident_mb(self) -> float:
-        """Resident memory now, in MiB."""
+    def resident_mb(self, *, peak: bool = False) -> float:
+        """Resident memory now, or the most so far, in MiB."""
         for line in Path(f"/proc/{self.pid}/status").read_text().splitlines():
-            if line.startswith("VmRSS:"):
+            if line.startswith("VmHWM:" if peak else "VmRSS:"):
                 return int(line.split()[1]) / 1024
         return 0.0
 
