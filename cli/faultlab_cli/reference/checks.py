@@ -89,6 +89,8 @@ class CheckReference:
             return "any service or store under load"
         if self.check.name in FIGURES:
             return "stores whose members report this figure, during `warmUp`, `settle` or `timeline.N`"
+        if self.check.of_members:
+            return "stores, also under a Locust file"
         return "stores, not services"
 
     def describe_outcomes(self) -> tuple[str, str]:

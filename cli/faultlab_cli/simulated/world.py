@@ -313,6 +313,8 @@ def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
         features = " or ".join(sorted(unsupported_features))
         raise NotSimulatedError(f"the simulation does not support {features}")
     load = scenario.spec.load
+    if load is not None and load.locustfile is not None:
+        raise NotSimulatedError("the simulation has only the lab's own clients, and runs no Locust file")
     if load is not None and load.shape is not None and load.arrival.mode != "constantRate":
         raise NotSimulatedError(
             "the simulation can shape only a constant rate (load.arrival.mode: constantRate)"

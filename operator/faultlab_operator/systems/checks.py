@@ -151,6 +151,8 @@ class Check(Generic[ByT]):
 
     subject: Literal["store", "service", "any"] = "store"
     """What the check can judge: the operations on a store or lock, the requests to a service, or both."""
+    of_members: bool = False
+    """Whether a store's check needs only its members' events, so that it also works under a Locust file."""
     workloads: tuple[str, ...] | None = None
     """The workloads of a user's own client that can show a violation; None if all can."""
     options: tuple[str, ...] = ()

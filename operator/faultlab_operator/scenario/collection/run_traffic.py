@@ -14,6 +14,7 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.traffic_sampler import TrafficSampler, make_sampled_pod
 from faultlab_operator.loads.dashboards import find_dashboards
+from faultlab_operator.loads.protocol import choose_protocol
 from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.links import find_links
 from faultlab_operator.metering.traces import Pod
@@ -144,7 +145,7 @@ class RunTraffic:
         load = self._scenario.spec.load
         for key, manifest in self._systems.items():
             if load is not None and (key.kind, key.name) == (load.system.kind, load.system.name):
-                speaks = (manifest.get("spec") or {}).get("speaks", "")
+                speaks = choose_protocol(load, (manifest.get("spec") or {}).get("speaks", ""))
                 return PROBES_PER_S if load.probes_connections(speaks) else 0
         return 0
 

@@ -8,6 +8,7 @@ from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.steady.catalog import AUDIT, CHANGE, PERIODS, RECOVERED, STEADY_CHECKS
 from faultlab_operator.loads.locustfile import MAX_VARIABLES
+from faultlab_operator.loads.protocol import uses_store_as_service
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.steady.timeouts import find_timeout_errors
@@ -19,7 +20,6 @@ def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterat
     `of_requests` is true for a service's load, as in `RunRecord`.
     """
     expect = [expectation.to_entry() for expectation in spec.expectations]
-    has_faults = bool(spec.timeline or spec.nemesis)
     if spec.abort_when is not None and spec.load is None:
         yield "abortWhen watches a load, and this scenario has none: leave it out"
     if spec.load is not None and spec.load.reconnect_every is not None and not of_requests:
@@ -35,7 +35,7 @@ def find_steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterat
     if spec.expect is None and not of_requests and not (spec.load and spec.load.workload):
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"
     for index, entry in enumerate(expect):
-        if error := _find_entry_error(entry, of_requests=of_requests, has_faults=has_faults):
+        if error := _find_entry_error(entry, spec, of_requests=of_requests):
             yield f"expect[{index}]: {error}"
         elif CHANGE in entry.periods and not spec.changes_workloads:
             yield f"expect[{index}]: the period change needs a Deployment or StatefulSet in changes"
@@ -71,29 +71,40 @@ def _find_audit_timeout_error(spec: ScenarioSpec) -> str:
     return ""
 
 
-def _find_entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool) -> str:
+def _find_entry_error(entry: ExpectEntry, spec: ScenarioSpec, *, of_requests: bool) -> str:
     """Returns the first mistake in one expectation; empty if it has none."""
     name = get_check_name(entry)
     periods = set(entry.periods)
     subject = get_declaration(name).subject
     if subject == "service" and not of_requests:
-        return f"{name} is about a service, which speaks http or tcp, and this is a store"
+        return f"{name} is about the requests of a service or a Locust file, and this load is a store's"
     if subject == "store":
-        if of_requests and (name in CHECKS or name in SYSTEM_MEASURES):
-            return (
-                f"{name} is about a store, and this load sends requests to a service: "
-                f"write one of {', '.join(STEADY_CHECKS)}"
-            )
+        needs_load = name in CHECKS or name in SYSTEM_MEASURES
+        if of_requests and needs_load and (error := _explain_store_check(name, spec)):
+            return error
         if periods.intersection(PERIODS):
             return f"{name} is measured during warmUp, settle or one fault: timeline.0"
         return ""
     if entry.endpoint and not of_requests:
         return "only a service has endpoints, and this load is a store's: leave it out"
-    if not has_faults and (name == RECOVERED or "fault" in periods):
+    if not (spec.timeline or spec.nemesis) and (name == RECOVERED or "fault" in periods):
         return "this scenario has no fault: write a timeline, or bound the whole run with during: before"
     if _is_percentage(name, entry) and (of_requests or periods.intersection(PERIODS)):
         return f'{name} is a share between 0 and 1: write "0.05" for 5%'
     return ""
+
+
+def _explain_store_check(name: str, spec: ScenarioSpec) -> str:
+    """Returns why a load of requests cannot decide this check of a store; empty if the members decide it."""
+    instead = f"write one of {', '.join(STEADY_CHECKS)}"
+    if not uses_store_as_service(spec.load):
+        return f"{name} is about a store, and this load sends requests to a service: {instead}"
+    if get_declaration(name).of_members:
+        return ""
+    return (
+        f"{name} needs the history of the lab's own clients, and a Locust file records only its requests: "
+        f"leave locustfile out, or {instead}"
+    )
 
 
 def _is_percentage(name: str, entry: ExpectEntry) -> bool:
