@@ -273,6 +273,11 @@ def test_the_page(reader: Reader) -> None:
         assert b"Faultlab" in answer.read()
 
 
+def test_the_highest_rate(reader: Reader) -> None:
+    assert "PASS" in reader.type("faultlab run raft-limit")
+    assert last_verdict(reader)["limit"]["rate"]
+
+
 def test_a_long_run(reader: Reader) -> None:
     reader.type("faultlab up")
     reader.type("faultlab run raft-leader-partition --set settle=4h --set timeout=5h", instead={"4h": "4s"})

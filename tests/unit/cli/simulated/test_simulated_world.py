@@ -215,6 +215,11 @@ def _two_systems(text: str) -> str:
             ["--world", "simulation"],
             "constant rate",
         ),
+        (
+            lambda text: text.replace("    keys:", "    findLimit: {p99: 50ms}\n    keys:"),
+            ["--world", "simulation"],
+            "findLimit",
+        ),
         (str, ["--world", "simulation", "--seed", "-5"], "--seed"),
         (
             lambda text: text + "    - {check: followerLag, during: fault, atMost: '9'}\n",
