@@ -25,8 +25,11 @@ from faultlab.contract.load import LoadConfig
 from faultlab.load.master import LoadMaster
 
 PING_INTERVAL_MS: Final = 2000
-PING_TIMEOUT_MS: Final = 10_000
-"""A connection without replies is then made anew. After a long cut, TCP would take minutes to try again."""
+PING_TIMEOUT_MS: Final = 15_000
+"""A connection without replies is then made anew. After a long cut, TCP would take minutes to try again.
+
+The worker is lost by then, so the master repeats any order that was dropped with the connection.
+"""
 
 
 def install(config: LoadConfig, secret: bytes, *, is_worker_pod: bool) -> None:

@@ -94,6 +94,10 @@ class LoadMaster(MasterRunner):  # type: ignore[misc]
         super().handle_message(client_id, msg)
 
     def heartbeat_worker(self) -> None:
+        """Replaces Locust's check of heartbeats with one that goes on after a Locust file's `quit`."""
+        gevent.spawn(self._follow_roster).join()
+
+    def _follow_roster(self) -> None:
         """Makes Locust's list of workers follow the roster, forever."""
         while True:
             gevent.sleep(WATCH_INTERVAL_S)

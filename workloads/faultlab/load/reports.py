@@ -10,7 +10,7 @@ from faultlab.contract.load import LoadChange, LoadPace, LoadWindow, MemberOutco
 from faultlab.contract.responses import ResponseSample
 from faultlab.contract.users import UsersReport
 from faultlab.load.limit.steps import Reading
-from faultlab.load.service.user_log import merge_reports
+from faultlab.load.service.user_log import MAX_KINDS, merge_reports
 from faultlab.load.stats.errors import ErrorCounter, ErrorTotal
 from faultlab.load.stats.members import merge_outcomes
 from faultlab.load.stats.ticks import Tick
@@ -129,7 +129,7 @@ def add_counts(one: WorkerReport, other: WorkerReport) -> WorkerReport:
     errors = ErrorCounter()
     for error in sorted(one.errors + other.errors, key=lambda error: error.last_ns):
         errors.add(error.outcome, error.error, error.last_ns, error.count)
-    users = [report.users for report in (one, other) if report.users]
+    users = one.users and other.users and merge_reports((one.users, other.users))
     return replace(
         other if other.problem else one,
         totals={outcome: count + other.totals[outcome] for outcome, count in one.totals.items()},
@@ -143,5 +143,5 @@ def add_counts(one: WorkerReport, other: WorkerReport) -> WorkerReport:
         ),
         errors=errors.totals(),
         members=merge_outcomes((one.members, other.members)),
-        users=merge_reports(users) if users else None,
+        users=users and replace(users, exceptions=users.exceptions[:MAX_KINDS]),
     )
