@@ -124,7 +124,8 @@ def _advance_search(
         verdict = None
     if verdict is None:
         verdict = task.search.run(budget, deadline)
-    if verdict is False and task.by_lines:
+    # With uncertain times, line order is only a shortcut, and need not be refuted.
+    if task.by_lines and (verdict is False or (verdict is None and is_uncertain(task.operations))):
         task.by_lines = False
         if _OVERLAP_BYTES * count_overlaps(task.operations) > memory_limit:
             task.doubtful = True
