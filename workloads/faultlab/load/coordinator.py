@@ -50,14 +50,13 @@ from faultlab.load.limit.meter import LimitMeter
 from faultlab.load.main import find_config_problem
 from faultlab.load.master import LoadMaster
 from faultlab.load.master_link import REPORT, SETTINGS, MasterLink
-from faultlab.load.recorder import merge_paces, merge_windows
-from faultlab.load.reports import WorkerReport, build_report
+from faultlab.load.recorder import merge_paces
+from faultlab.load.reports import WorkerReport, build_report, summarize_reports
 from faultlab.load.roster import Roster, Worker
 from faultlab.load.service.blocking import Stall
 from faultlab.load.service.loop_watch import SCHEDSTAT, LoopWatch
 from faultlab.load.service.user_log import UserLog, merge_reports
 from faultlab.load.stats import errors
-from faultlab.load.stats.members import merge_outcomes
 from faultlab.load.stats.ticks import Tick, TickAggregator, Ticker
 from faultlab.load.steering import Steering
 from faultlab.load.worker import BaseWorker
@@ -105,7 +104,6 @@ class Coordinator(Generic[WorkerT]):
         self._users_wanted = config.users
         self.roster = Roster(config.processes, is_remote=False)
         """A master's workers; empty in any other process."""
-        self._link: MasterLink | None = None
         self._collector: HistoryCollector | None = None
         self._reader: WorkerT | None = None
         """The worker without users that a master of worker pods has for the setup and the final read."""
@@ -161,8 +159,7 @@ class Coordinator(Generic[WorkerT]):
             self._ticker = Ticker(worker.recorder, time.monotonic_ns, _now_ms, lambda: worker.missed)
             return
         is_remote = self._config.worker_pods is not None
-        link = MasterLink(runner, worker, self._build_full_report, self._follow, is_remote=is_remote)
-        self._link = link
+        link = MasterLink(runner, worker, self._change_log, self._user_log, self._follow, is_remote=is_remote)
         if is_remote:
             serve_excerpts(self._config, runner, worker.recorder, self._start_ns)
             environment.events.quitting.add_listener(lambda **_: link.leave(self._drain))
@@ -383,22 +380,14 @@ class Coordinator(Generic[WorkerT]):
         problem = next((report.problem for report in reports if report.problem), self._find_own_problem())
         readers = [build_report(self._reader)] if self._reader else reports
         nodes = self._runner.clients.all if self.roster.workers else ()
-        return LoadStatus(
+        return summarize_reports(
+            reports,
             name=self._config.name,
             phase=self.phase,
-            ok=sum(report.totals["ok"] for report in reports),
-            fail=sum(report.totals["fail"] for report in reports),
-            info=sum(report.totals["info"] for report in reports),
-            missed=sum(report.missed for report in reports),
             users=self.users,
-            window=merge_windows([report.window for report in reports]),
             monotonic_ns=now_ns,
             wall_time=now.isoformat(timespec="microseconds").replace("+00:00", "Z"),
             started_at_monotonic_ns=self._start_ns,
-            running_since_monotonic_ns=min(
-                (report.first_completion_ns for report in reports if report.first_completion_ns is not None),
-                default=None,
-            ),
             message=problem or ("" if self._stage != "run" else self.roster.describe_shortage()),
             unread=sum(report.unread for report in readers),
             users_wanted=self._users_wanted,
@@ -406,21 +395,12 @@ class Coordinator(Generic[WorkerT]):
             told=self._offer,
             pace=self.pace,
             changes=tuple(self._change_log.changes),
-            busy=sum(report.busy for report in reports),
             times=round(self._multiplier, 3) if self._config.shape else None,
             ended=self._ended,
             limit=self._steering.limit,
-            latencies=tuple(map(sum, zip(*(report.latencies for report in reports), strict=True))),
-            latency_sum_s=sum(report.latency_sum_s for report in reports),
-            # Empty if any worker has written.
-            write_problem=min((report.write_problem for report in reports), default=""),
             shaped_by=self._shaped_by,
-            longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
-            oldest_request_ms=max((report.oldest_request_ms for report in reports), default=0.0),
-            past_start_up=sum(report.past_start_up for report in reports),
             setup_ns=(self._setup_ns or now_ns - self._start_ns) if self._is_service_load else 0,
             addresses=self._addresses,
-            members=merge_outcomes(report.members for report in reports),
             workers=self.roster.list_statuses({node.id: node.user_count for node in nodes}),
             leaders=next((report.leaders for report in readers if report.leaders is not None), None),
         )
@@ -622,15 +602,6 @@ class Coordinator(Generic[WorkerT]):
         """
         return [build_report(self.worker)] if self.worker else self.roster.list_reports()
 
-    def _build_full_report(self) -> WorkerReport:
-        """Builds this worker's report for its master."""
-        assert self.worker is not None, "only a worker reports"
-        report = build_report(self.worker)
-        report.errors = self.worker.recorder.errors.totals()
-        report.users = self._user_log.report() if self._user_log else None
-        report.stalls = self._change_log.changes
-        return report
-
     def _handle_report(self, msg: Any, **_: Any) -> None:
         """Stores a worker's report, and replies with its settings."""
         report = msgspec.convert(msg.data, WorkerReport)
@@ -679,19 +650,9 @@ class Coordinator(Generic[WorkerT]):
         )
 
     def _follow(self, settings: WorkerSettings) -> None:
-        """Brings this worker process into the state that its master asks for."""
-        worker = self.worker
-        assert worker is not None, "only a worker has a master"
-        if self._link is not None and self._config.worker_pods is not None:
-            worker.load_start_ns = settings.start_ns - self._link.offset_ns
-            self._change_log.start_ns = worker.load_start_ns
+        """Applies the master's settings that concern a worker's whole process."""
         if settings.addresses != self._addresses:
             self._use_addresses(settings.addresses)
-        worker.follow(settings)
-        if settings.stage != "run":
-            gevent.spawn(worker.drain)
-        if settings.stage == "finish" and worker.phase != "finished":
-            gevent.spawn(worker.finish)
 
 
 def _now_ms() -> int:

@@ -13,8 +13,11 @@ import gevent
 import msgspec
 from locust.runners import STATE_RUNNING, WorkerRunner
 
-from faultlab.load.reports import WorkerReport, shift_times
+from faultlab.load.change_log import ChangeLog
+from faultlab.load.master_clock import MasterClock
+from faultlab.load.reports import WorkerReport, build_report, shift_times
 from faultlab.load.roster import LOST_AFTER_S
+from faultlab.load.service.user_log import UserLog
 from faultlab.load.stats.ticks import Ticker
 from faultlab.load.worker import BaseWorker
 from faultlab.load.worker_settings import WorkerSettings
@@ -28,37 +31,6 @@ GIVE_UP_AFTER_S: Final = 300
 """A worker pod exits after this long without its master."""
 EXIT_TIMEOUT_S: Final = 5
 """How long a worker that has drained waits for the master's permission to exit."""
-MAX_DRIFT: Final = 0.0005
-"""The most by which NTP changes the speed of a clock."""
-
-
-class MasterClock:
-    """Estimates the master's clocks from the times in its messages.
-
-    It is behind by the delay of the fastest recent message. That will do for statistics, which a load without
-    a history has too. The order of events needs the proven bounds of `faultlab.history`.
-    """
-
-    def __init__(self, clock: Callable[[], int]) -> None:
-        self.offset_ns = 0
-        """The master's monotonic clock minus this process's."""
-        self._clock = clock
-        self._observed_ns: int | None = None
-        self._wall_offset_ns = 0
-
-    def observe(self, settings: WorkerSettings) -> None:
-        """Learns from a message that has just arrived."""
-        now_ns = self._clock()
-        offset_ns = settings.now_ns - now_ns
-        if self._observed_ns is not None:
-            offset_ns = max(offset_ns, self.offset_ns - int((now_ns - self._observed_ns) * MAX_DRIFT))
-        self.offset_ns = offset_ns
-        self._observed_ns = now_ns
-        self._wall_offset_ns = settings.wall_ns - settings.now_ns
-
-    def read_wall_ms(self) -> int:
-        """Returns the master's Unix time in milliseconds."""
-        return (self._clock() + self.offset_ns + self._wall_offset_ns) // 1_000_000
 
 
 class MasterLink:
@@ -68,14 +40,16 @@ class MasterLink:
         self,
         runner: WorkerRunner,
         worker: BaseWorker,
-        build_report: Callable[[], WorkerReport],
+        change_log: ChangeLog,
+        user_log: UserLog | None,
         follow: Callable[[WorkerSettings], None],
         *,
         is_remote: bool,
     ) -> None:
         self._runner = runner
         self._worker = worker
-        self._build_report = build_report
+        self._change_log = change_log
+        self._user_log = user_log
         self._follow = follow
         self._is_remote = is_remote
         self._clock = MasterClock(time.monotonic_ns)
@@ -86,11 +60,6 @@ class MasterLink:
         self._may_exit = False
         runner.register_message(SETTINGS, self._handle_settings)
         gevent.spawn(self._report_forever)
-
-    @property
-    def offset_ns(self) -> int:
-        """The master's monotonic clock minus this process's."""
-        return self._clock.offset_ns if self._is_remote else 0
 
     def leave(self, drain: Callable[[], None]) -> None:
         """Hands this worker's share to the others, ends its operations with `drain`, and closes its history.
@@ -115,12 +84,20 @@ class MasterLink:
         self._clock.observe(settings)
         self._silent_s = 0.0
         self._may_exit = settings.may_exit
+        worker = self._worker
+        if self._is_remote:
+            worker.load_start_ns = settings.start_ns - self._clock.offset_ns
+            self._change_log.start_ns = worker.load_start_ns
         if self._ticker is None:
-            worker = self._worker
             self._ticker = Ticker(
                 worker.recorder, time.monotonic_ns, self._clock.read_wall_ms, lambda: worker.missed
             )
         self._follow(settings)
+        worker.follow(settings)
+        if settings.stage != "run":
+            gevent.spawn(worker.drain)
+        if settings.stage == "finish" and worker.phase != "finished":
+            gevent.spawn(worker.finish)
         if self._paused_users is not None:
             self._resume(self._paused_users)
 
@@ -134,14 +111,21 @@ class MasterLink:
                 self._pause()
             # A long silence would fill the queue with old reports. Locust's heartbeats go on.
             if self._silent_s < LOST_AFTER_S or self._silent_s % LOST_AFTER_S == 0:
-                report = shift_times(self._build_report(), self.offset_ns)
-                report.ticks = self._ticker.take_completed() if self._ticker else []
-                self._runner.send_message(REPORT, msgspec.to_builtins(report))
+                self._runner.send_message(REPORT, msgspec.to_builtins(self._build_report()))
             gevent.sleep(REPORT_INTERVAL_S)
             if self._is_remote:
                 self._silent_s += REPORT_INTERVAL_S
         log.error("the load's master has not answered for %d s, so this worker ends", GIVE_UP_AFTER_S)
         self._runner.quit()
+
+    def _build_report(self) -> WorkerReport:
+        """Builds a report with all that the master shows, and with its times on the master's clock."""
+        report = build_report(self._worker)
+        report.ticks = self._ticker.take_completed() if self._ticker else []
+        report.errors = self._worker.recorder.errors.totals()
+        report.users = self._user_log.report() if self._user_log else None
+        report.stalls = self._change_log.changes
+        return shift_times(report, self._clock.offset_ns) if self._is_remote else report
 
     def _pause(self) -> None:
         """Stops the users, because the master has given them to other workers by now, or is gone."""

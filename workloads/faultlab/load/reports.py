@@ -2,14 +2,16 @@
 
 import os
 import socket
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
 
-from faultlab.contract.load import LoadChange, LoadPace, LoadWindow, MemberOutcomes
+from faultlab.contract.load import LoadChange, LoadPace, LoadStatus, LoadWindow, MemberOutcomes
 from faultlab.contract.responses import ResponseSample
 from faultlab.contract.users import UsersReport
 from faultlab.load.limit.steps import Reading
+from faultlab.load.recorder import merge_windows
 from faultlab.load.service.user_log import MAX_KINDS, merge_reports
 from faultlab.load.stats.errors import ErrorCounter, ErrorTotal
 from faultlab.load.stats.members import merge_outcomes
@@ -89,6 +91,29 @@ def build_report(worker: BaseWorker) -> WorkerReport:
         responses=worker.responses,
         next_key=worker.next_key,
         reading=worker.meter.read(worker.missed, worker.client_pid) if worker.meter else None,
+    )
+
+
+def summarize_reports(reports: list[WorkerReport], **fields: Any) -> LoadStatus:
+    """Returns a status with the counts of all reports. `fields` are those that only the coordinator knows."""
+    firsts = [report.first_completion_ns for report in reports if report.first_completion_ns is not None]
+    return LoadStatus(
+        ok=sum(report.totals["ok"] for report in reports),
+        fail=sum(report.totals["fail"] for report in reports),
+        info=sum(report.totals["info"] for report in reports),
+        missed=sum(report.missed for report in reports),
+        busy=sum(report.busy for report in reports),
+        window=merge_windows([report.window for report in reports]),
+        running_since_monotonic_ns=min(firsts, default=None),
+        latencies=tuple(map(sum, zip(*(report.latencies for report in reports), strict=True))),
+        latency_sum_s=sum(report.latency_sum_s for report in reports),
+        # Empty if any worker has written.
+        write_problem=min((report.write_problem for report in reports), default=""),
+        longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
+        oldest_request_ms=max((report.oldest_request_ms for report in reports), default=0.0),
+        past_start_up=sum(report.past_start_up for report in reports),
+        members=merge_outcomes(report.members for report in reports),
+        **fields,
     )
 
 

@@ -22,8 +22,6 @@ FORGET_AFTER_S: Final = 600
 """After this silence, only a worker's counts are kept, and it may not return."""
 MAX_SILENT_WORKERS: Final = 256
 """Beyond this, those that have been silent longest are forgotten early."""
-REPORT_LAG_S: Final = 2
-"""How far a live worker may be ahead of its latest report."""
 
 
 @dataclass
@@ -165,8 +163,8 @@ class Roster:
         reports = [worker.report for worker in self.workers.values() if worker.report is not None]
         reached = max((report.next_key for report in reports), default=0)
         fastest = max((report.window.writes_offered_per_second for report in reports), default=0.0)
-        # Each write moves a worker on by the number of workers, and even a slow one may have made one more.
-        return reached and reached + math.ceil(1 + fastest * REPORT_LAG_S) * len(self._shares)
+        # A worker may write until it is lost, and each write moves it on by the number of workers.
+        return reached and reached + math.ceil(1 + fastest * LOST_AFTER_S) * len(self._shares)
 
 
 def _sort_as_dispatcher(ids: list[str]) -> list[str]:

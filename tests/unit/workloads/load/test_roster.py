@@ -9,10 +9,11 @@ from msgspec.structs import replace
 
 from faultlab.contract.load import Keys, LoadPace, LoadWindow, MemberOutcomes, WorkerStatus
 from faultlab.load.distributions import Sequential
+from faultlab.load.master_clock import MasterClock
 from faultlab.load.reports import WorkerReport, shift_times
 from faultlab.load.roster import FORGET_AFTER_S, LOST_AFTER_S, MAX_SILENT_WORKERS, Roster, Worker
 from faultlab.load.stats.errors import ErrorTotal
-from faultlab.load.worker_settings import Share
+from faultlab.load.worker_settings import Share, WorkerSettings
 
 REPORT = WorkerReport(
     "running",
@@ -111,3 +112,16 @@ def test_a_report_is_moved_to_the_masters_clock_and_never_stays_never() -> None:
     assert (report.first_completion_ns, report.setup_ended_ns, report.errors[0].last_ns) == (1100, None, 1200)
     assert (report.members["m-0"].served_ns, report.members["m-0"].failed_ns) == (1300, 0)
     assert (REPORT.errors[0].last_ns, REPORT.members["m-0"].served_ns) == (200, 300)
+
+
+def test_a_delayed_message_does_not_set_the_masters_clock_back_but_drift_does() -> None:
+    def observe(second: int, offset_ms: int) -> int:
+        now_ns[0] = second * 10**9
+        sent_ns = now_ns[0] + offset_ms * 10**6
+        clock.observe(WorkerSettings(None, None, now_ns=sent_ns, wall_ns=sent_ns + 10**15))
+        return clock.read_wall_ms() - 10**9 - second * 1000
+
+    now_ns = [0]
+    clock = MasterClock(lambda: now_ns[0])
+    assert [observe(0, -9000), observe(1, -5000), observe(3, -8000)] == [-9000, -5000, -5001]
+    assert observe(1000, -5100) == -5100

@@ -2,14 +2,11 @@
 
 import json
 import signal
-import socket
 import subprocess
 import sys
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -20,28 +17,18 @@ import zmq
 from zmq.utils.monitor import recv_monitor_message
 
 from faultlab.contract.load import JOIN_KEY, MASTER_HOST
+from faultlab.load.roster import Roster, Worker
 
 from tests.support.fork_server import ForkServer
 from tests.support.polling import MAX_WAIT_S, wait_until
 from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.fake_member import FakeMember, serving, store
 from tests.unit.workloads.load.program import AFTER_FORK, LOAD, MAIN, TIMEOUT_S, fetch
-from tests.unit.workloads.load.worker_pods import Pods, pods_of
+from tests.unit.workloads.load.worker_pods import HOUR_NS, IMPATIENT, IMPORTS, SHIFTED, Pods, pods_of, relay
 
 pytestmark = pytest.mark.slow
 
 RATE = 120
-HOUR_NS = 3600 * 10**9
-IMPORTS = "import faultlab.load.main, locust.main"
-SHORTEN = "from faultlab.load import roster; roster.LOST_AFTER_S = 3; from faultlab.load import master_link"
-IMPATIENT = ForkServer(f"{IMPORTS}; {SHORTEN}; master_link.GIVE_UP_AFTER_S = 12", f"{AFTER_FORK}; {MAIN}")
-"""A load with shorter timeouts."""
-SHIFT = (
-    "import time; monotonic, wall = time.monotonic_ns, time.time_ns; "
-    f"time.monotonic_ns = lambda: monotonic() + {HOUR_NS}; time.time_ns = lambda: wall() + 2 * {HOUR_NS}"
-)
-SHIFTED = ForkServer(f"{SHIFT}; {IMPORTS}", f"{AFTER_FORK}; {MAIN}")
-"""A load on a node whose clocks are hours ahead."""
 
 
 def _config(members: list[FakeMember], **settings: Any) -> dict[str, Any]:
@@ -91,36 +78,6 @@ def _read_invocations(history: Path) -> list[dict[str, Any]]:
 def _list_invocations(pods: Pods, pod: str = "worker-*") -> list[dict[str, Any]]:
     paths = pods.folder.glob(f"{pod}/history-*.ndjson")
     return [event for path in paths for event in _read_invocations(path)]
-
-
-@contextmanager
-def _relay(port: int) -> Iterator[tuple[int, threading.Event]]:
-    """Yields a port that leads to `port`, and a switch. While that is off, the bytes wait."""
-    is_open = threading.Event()
-    is_open.set()
-
-    def pump(source: socket.socket, target: socket.socket) -> None:
-        with suppress(OSError), source:
-            while (data := source.recv(65536)) and is_open.wait():
-                target.sendall(data)
-        with suppress(OSError):
-            target.shutdown(socket.SHUT_RDWR)
-
-    def accept() -> None:
-        while server.fileno() >= 0:
-            with suppress(OSError):
-                near, _ = server.accept()
-                far = socket.create_connection(("127.0.0.1", port))
-                for ends in ((near, far), (far, near)):
-                    threading.Thread(target=pump, args=ends, daemon=True).start()
-
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        server.settimeout(0.2)
-        threading.Thread(target=accept, daemon=True).start()
-        try:
-            yield server.getsockname()[1], is_open
-        finally:
-            is_open.set()
 
 
 def test_users_and_rate_are_shared_evenly_while_a_load_is_scaled(tmp_path: Path) -> None:
@@ -192,7 +149,7 @@ def test_a_load_outlasts_workers_that_are_cut_off_killed_and_replaced(tmp_path: 
     with (
         serving(store()) as member,
         pods_of(tmp_path, _config([member]), IMPATIENT) as pods,
-        _relay(pods.master_port) as (port, is_open),
+        relay(pods.master_port) as (port, is_open),
     ):
         _start_two_pods(pods, port)
 
@@ -227,7 +184,7 @@ def test_a_worker_returns_after_more_than_a_minute(tmp_path: Path) -> None:
     with (
         serving(store()) as member,
         pods_of(tmp_path, _config([member])) as pods,
-        _relay(pods.master_port) as (port, is_open),
+        relay(pods.master_port) as (port, is_open),
     ):
         _start_two_pods(pods, port)
         is_open.clear()
@@ -240,7 +197,9 @@ def test_a_worker_returns_after_more_than_a_minute(tmp_path: Path) -> None:
 
 @pytest.mark.soak
 def test_a_worker_pod_whose_master_is_gone_ends(tmp_path: Path) -> None:
-    with serving(store()) as member, pods_of(tmp_path, _config([member], workerPods=1), IMPATIENT) as pods:
+    shorten = "from faultlab.load import master_link; master_link.GIVE_UP_AFTER_S = 12"
+    program = ForkServer(f"{IMPORTS}; {shorten}", f"{AFTER_FORK}; {MAIN}")
+    with serving(store()) as member, pods_of(tmp_path, _config([member], workerPods=1), program) as pods:
         pods.start_master()
         worker = pods.start_worker("worker-0")
         _wait_for_users(pods, {"worker-0": [12]})
@@ -375,3 +334,24 @@ def test_a_worker_pod_refuses_bad_settings(
         assert pods.start_worker("worker-0", **variables).wait(TIMEOUT_S) == 2
         assert hint in pods.read_log("worker-0")
         assert "secret" not in pods.read_log("worker-0")
+
+
+def test_home_members_are_evenly_covered_as_locust_divides_the_users() -> None:
+    ids = ["b_2", "a_9", "c_5", "a_1", "b_7"]
+    code = f"""
+import json
+from locust import User, dispatch, runners
+dispatcher = dispatch.UsersDispatcher(list(map(runners.WorkerNode, {ids})), [User])
+dispatcher.new_dispatch(7, 7)
+print(json.dumps(next(dispatcher)))
+"""
+    output = subprocess.run([sys.executable, "-c", code], capture_output=True, timeout=TIMEOUT_S, check=True)
+    roster = Roster(len(ids), is_remote=True)
+    roster.workers = {id_: Worker(id_, index) for index, id_ in enumerate(ids)}
+    shares = roster.assign_shares()
+    turns = [
+        index * len(ids) + shares[id_].rank
+        for id_, users in json.loads(output.stdout).items()
+        for index in range(users["User"])
+    ]
+    assert sorted(turns) == list(range(7))

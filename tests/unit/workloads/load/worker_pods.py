@@ -3,6 +3,8 @@
 import json
 import os
 import secrets
+import socket
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -14,7 +16,19 @@ from faultlab.contract.load import JOIN_KEY, MASTER_HOST
 
 from tests.support.fork_server import ForkServer, Process
 from tests.support.free_ports import free_port
-from tests.unit.workloads.load.program import LOAD, TIMEOUT_S, fetch, wait_for_status
+from tests.unit.workloads.load.program import AFTER_FORK, LOAD, MAIN, TIMEOUT_S, fetch, wait_for_status
+
+HOUR_NS = 3600 * 10**9
+IMPORTS = "import faultlab.load.main, locust.main"
+SHORTEN = "from faultlab.load import roster; roster.LOST_AFTER_S = 3"
+IMPATIENT = ForkServer(f"{IMPORTS}; {SHORTEN}", f"{AFTER_FORK}; {MAIN}")
+"""A load that takes a worker for lost sooner."""
+SHIFT = (
+    "import time; monotonic, wall = time.monotonic_ns, time.time_ns; "
+    f"time.monotonic_ns = lambda: monotonic() + {HOUR_NS}; time.time_ns = lambda: wall() + 2 * {HOUR_NS}"
+)
+SHIFTED = ForkServer(f"{SHIFT}; {IMPORTS}", f"{AFTER_FORK}; {MAIN}")
+"""A load on a node whose clocks are hours ahead."""
 
 
 class Pods:
@@ -81,3 +95,33 @@ def pods_of(folder: Path, config: dict[str, Any], program: ForkServer = LOAD) ->
     finally:
         for name in pods.processes:
             pods.kill(name)
+
+
+@contextmanager
+def relay(port: int) -> Iterator[tuple[int, threading.Event]]:
+    """Yields a port that leads to `port`, and a switch. While that is off, the bytes wait."""
+    is_open = threading.Event()
+    is_open.set()
+
+    def pump(source: socket.socket, target: socket.socket) -> None:
+        with suppress(OSError), source:
+            while (data := source.recv(65536)) and is_open.wait():
+                target.sendall(data)
+        with suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
+
+    def accept() -> None:
+        while server.fileno() >= 0:
+            with suppress(OSError):
+                near, _ = server.accept()
+                far = socket.create_connection(("127.0.0.1", port))
+                for ends in ((near, far), (far, near)):
+                    threading.Thread(target=pump, args=ends, daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(0.2)
+        threading.Thread(target=accept, daemon=True).start()
+        try:
+            yield server.getsockname()[1], is_open
+        finally:
+            is_open.set()
