@@ -28,9 +28,10 @@ from faultlab.load.stats.timeline import Timeline
 TAB: Final = {"title": "Faults", "key": "faults"}
 SCRIPT: Final = (
     # The inline script runs before Locust's module, which takes the selected tab from the address, and
-    # links to the full history only if it thinks that it writes one.
+    # links to the full history only if it thinks that it writes one. A store's users need no host.
     b'<script>if (!location.search) history.replaceState(null, "", "?tab=faults");'
-    b"if (window.templateArgs) templateArgs.stats_history_enabled = true</script>"
+    b"Object.assign(window.templateArgs ?? {}, {stats_history_enabled: true, missing_host_warning: false})"
+    b"</script>"
     b'<script type="module" src="./faultlab/page/tab.js"></script>'
 )
 TRIM_INTERVAL_S: Final = 30
