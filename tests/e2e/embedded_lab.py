@@ -7,7 +7,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -90,6 +90,16 @@ class EmbeddedLab(Lab):
                 os.kill(second, signal.SIGCONT)
             # A fifth death within ten minutes, by other tests too, waits for longer than a minute.
             wait_until(lambda: self._another("faultlab-operator", first), "it is back", 200)
+
+    def kill_load_pod(self, pod: str, namespace: str) -> None:
+        del namespace  # The tests of one world give their loads different names.
+        for pid in self.descendants():
+            with suppress(FileNotFoundError, ProcessLookupError):
+                if (
+                    _runs(pid, "faultlab-load")
+                    and f"POD_NAME={pod}\0" in Path(f"/proc/{pid}/environ").read_text()
+                ):
+                    os.kill(pid, signal.SIGKILL)
 
     def kill_agent(self, pod: str, namespace: str) -> None:
         del pod, namespace  # There is one node.

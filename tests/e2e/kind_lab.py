@@ -58,6 +58,12 @@ class KindLab(Lab):
             self._scale_operator(1)
             self.await_operator()
 
+    def kill_load_pod(self, pod: str, namespace: str) -> None:
+        container = self.status_of("pod", pod, namespace)["containerStatuses"][0]["containerID"]
+        on_node(
+            self.node_of(pod, namespace), "crictl", "stop", "--timeout", "0", container.rpartition("/")[2]
+        )
+
     def kill_agent(self, pod: str, namespace: str) -> None:
         self._kill_pods(AGENT, node=self.node_of(pod, namespace))
 

@@ -76,6 +76,10 @@ class Lab(ABC):
         """Kills the operator, and keeps it down for the duration of the block."""
 
     @abstractmethod
+    def kill_load_pod(self, pod: str, namespace: str) -> None:
+        """Kills the processes of a load's pod without a warning, which even a forced deletion would give."""
+
+    @abstractmethod
     def kill_agent(self, pod: str, namespace: str) -> None:
         """Kills the agent of the pod's node. The world restarts it by itself."""
 

@@ -4,7 +4,7 @@ from typing import Annotated, Any, ClassVar, Final, Literal
 
 from pydantic import Field
 
-from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
+from faultlab.contract.load import MAX_SEQUENTIAL_KEYS, MAX_USERS_PER_PROCESS
 from faultlab.contract.own_client import CLIENT_WORKLOADS, WorkloadName
 from faultlab_operator.common.load_pods import list_worker_pod_names
 from faultlab_operator.loads.client import CLIENT_RULES, Client, resolve_weights
@@ -308,13 +308,11 @@ class LoginSecret(Model):
     )
 
 
-MAX_USERS: Final = 2000
-"""The most users of one process."""
 MAX_WORKERS: Final = 100
 """The most processes of one load, in all its worker pods."""
 MAX_NAME_WITH_WORKER_PODS: Final = 63 - len(list_worker_pod_names("", MAX_WORKERS)[-1])
 _PROCESSES: Final = "self.workers * (has(self.workerPods) ? self.workerPods : 1)"
-_TIMES_FITS: Final = f"times * double(self.users) <= {MAX_USERS}.0 * double({_PROCESSES})"
+_TIMES_FITS: Final = f"times * double(self.users) <= {MAX_USERS_PER_PROCESS}.0 * double({_PROCESSES})"
 _SHAPE_FITS: Final = (
     f"(!has(self.shape.spikes) || self.shape.spikes.{_TIMES_FITS}) && "
     f"(!has(self.shape.waves) || self.shape.waves.{_TIMES_FITS}) && "
@@ -341,9 +339,9 @@ class LoadTestSpec(Scheduling):
     users: int = Field(
         default=20,
         ge=1,
-        le=MAX_USERS * MAX_WORKERS,
-        description=f"Concurrent clients, at most {MAX_USERS} for each process. User i is pinned to member i "
-        "modulo their number, so that every side of a partition has clients.",
+        le=MAX_USERS_PER_PROCESS * MAX_WORKERS,
+        description=f"Concurrent clients, at most {MAX_USERS_PER_PROCESS} for each process. User i is pinned "
+        "to member i modulo their number, so that every side of a partition has clients.",
     )
     workers: int = Field(
         default=1, ge=1, le=16, description="Processes in each pod. All share the users and the rate evenly."
@@ -445,8 +443,9 @@ class LoadTestSpec(Scheduling):
             "a worker without a user does nothing: write more users, or fewer workers or workerPods",
         ),
         Rule(
-            f"self.users <= {MAX_USERS} * {_PROCESSES}",
-            f"a process runs at most {MAX_USERS} users: write fewer users, or more workers or workerPods",
+            f"self.users <= {MAX_USERS_PER_PROCESS} * {_PROCESSES}",
+            f"a process runs at most {MAX_USERS_PER_PROCESS} users: write fewer users, or more workers or "
+            "workerPods",
         ),
         Rule(
             f"!self.operationTimeout.matches('{get_cel_pattern()}') || "
@@ -461,8 +460,8 @@ class LoadTestSpec(Scheduling):
         ),
         Rule(
             f"!has(self.shape) || self.arrival.mode == 'constantRate' || ({_SHAPE_FITS})",
-            f"the shape would need more than {MAX_USERS} users in a process: write fewer users, lower times, "
-            "or more workers",
+            f"the shape would need more than {MAX_USERS_PER_PROCESS} users in a process: write fewer users, "
+            "lower times, or more workers",
         ),
         *LIMIT_RULES,
         *LOCUSTFILE_RULES,

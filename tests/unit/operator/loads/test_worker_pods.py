@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from faultlab.contract.load import JOIN_KEY, MASTER_HOST, WorkerStatus
+from faultlab.contract.load import JOIN_KEY, MASTER_HOST, MAX_USERS_PER_PROCESS, WorkerStatus
 from faultlab_embedded.store.errors import Invalid
 from faultlab_operator.loads.pod import build_load_children
-from faultlab_operator.loads.resource import MAX_NAME_WITH_WORKER_PODS, MAX_USERS, MAX_WORKERS, LoadTest
+from faultlab_operator.loads.resource import MAX_NAME_WITH_WORKER_PODS, MAX_WORKERS, LoadTest
 from faultlab_operator.loads.worker_pods import build_worker_pod
 from faultlab_operator.resources.scheduling import NO_SCHEDULING, Scheduling
 
@@ -197,9 +197,17 @@ SPIKES = {"spikes": {"times": 2, "every": "10s", "duration": "1s"}}
 @pytest.mark.parametrize(
     ("fits", "excess", "word"),
     [
-        ({"users": MAX_USERS}, {"users": MAX_USERS + 1}, "in a process|a process runs"),
-        ({"users": 6 * MAX_USERS, "workers": 2, "workerPods": 3}, {"workers": 1}, "a process runs"),
-        ({"users": MAX_USERS, "workerPods": 2, "shape": SPIKES}, {"workerPods": 1}, "the shape"),
+        (
+            {"users": MAX_USERS_PER_PROCESS},
+            {"users": MAX_USERS_PER_PROCESS + 1},
+            "in a process|a process runs",
+        ),
+        (
+            {"users": 6 * MAX_USERS_PER_PROCESS, "workers": 2, "workerPods": 3},
+            {"workers": 1},
+            "a process runs",
+        ),
+        ({"users": MAX_USERS_PER_PROCESS, "workerPods": 2, "shape": SPIKES}, {"workerPods": 1}, "the shape"),
         ({"users": 6, "workers": 2, "workerPods": 3}, {"users": 5}, "without a user"),
         ({"users": 1000, "workerPods": MAX_WORKERS}, {"workers": 2}, "one master"),
     ],
