@@ -60,7 +60,7 @@ def measure_step(
 ) -> LimitStep:
     """Returns what happened between two readings of each worker, while `rate` operations/s were due.
 
-    A worker that lacks one of the readings is left out. One that has sent no new reading counts as saturated.
+    A worker without a first reading is left out. One that has sent no new reading counts as saturated.
     """
     earlier = {reading.worker: reading for reading in first}
     deltas = [_subtract(reading, earlier[reading.worker]) for reading in last if reading.worker in earlier]
@@ -72,7 +72,7 @@ def measure_step(
     due = max(latencies.total() + errors + missed, 1)
     lags_ms = [_find_percentile(delta.lags, 99, bound) or 0.0 for delta in active]
     busy = 1.0
-    if active and len(active) == len(deltas):
+    if active and len(active) == len(first):
         busy = max(max(delta.busy_ns.values(), default=0) / delta.at_ns for delta in active)
     step = LimitStep(
         offered_per_second=rate,

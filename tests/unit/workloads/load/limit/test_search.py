@@ -182,3 +182,5 @@ def test_a_broken_bound_is_blamed_on_what_was_measured(
 
 def test_a_worker_that_sends_no_reading_is_not_blamed_on_the_system() -> None:
     assert find_cause(200, make_reading("one", {1: 100}), Reading("stalled")) == "generator"
+    step = measure_step(200, [Reading("one"), Reading("lost")], [make_reading("one", {1: 100})], BOUND, 0)
+    assert step.broken_by == "generator"
