@@ -11,7 +11,7 @@ from faultlab_operator.runs.reading import decode_event
 from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.collection.external_histories import get_writer_statuses
-from faultlab_operator.scenario.collection.history_merge import merge_statuses
+from faultlab_operator.scenario.collection.status_merge import merge_statuses
 from faultlab_operator.scenario.manifests import (
     get_all_systems,
     get_load_name,

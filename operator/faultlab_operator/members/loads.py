@@ -252,7 +252,7 @@ class LoadsHub:
         size = 0
         try:
             async with load.request("faultlab/history", timeout_s) as response:
-                with _translate_disk_errors():
+                with translate_disk_errors():
                     out = partial.open("wb", buffering=0)
                 with out:
                     async for chunk in response.content.iter_chunked(256 * 1024):
@@ -262,9 +262,9 @@ class LoadsHub:
                                 f"the history is longer than {max_bytes} bytes: use a shorter run or a lower "
                                 "rate, or raise FAULTLAB_KEEP_BYTES"
                             )
-                        with _translate_disk_errors():
+                        with translate_disk_errors():
                             _write_whole(out, chunk)
-            with _translate_disk_errors():
+            with translate_disk_errors():
                 partial.replace(path)
         finally:
             with contextlib.suppress(OSError):
@@ -306,7 +306,7 @@ def _ignore_status() -> None:
 
 
 @contextlib.contextmanager
-def _translate_disk_errors() -> Iterator[None]:
+def translate_disk_errors() -> Iterator[None]:
     """Turns an OSError into a StorageError, so that it is not taken for a connection error and retried."""
     try:
         yield

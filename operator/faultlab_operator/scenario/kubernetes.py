@@ -443,9 +443,7 @@ class KubernetesEnvironment:
         unmasked = path.with_name(f"{HISTORY_FILE}.unmasked")
         try:
             if self._scenario.spec.load is None:
-                size, start_ns = await run.writers.fetch(
-                    unmasked, masker, timeout_s=timeout_s, max_bytes=max_bytes
-                )
+                size, start_ns = await run.writers.fetch(unmasked, masker)
                 run.set_load_start(start_ns)
             else:
                 name = get_load_name(self._scenario)

@@ -78,6 +78,7 @@ from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.observation import ParsedFaults, PlainObject, observe_faults
 from faultlab_operator.scenario.outside_faults import WINDOWS_FILE, OutsideFaults
 from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.retention import get_max_history_bytes
 from faultlab_operator.scenario.run_record import (
     LoadInfo,
     build_run_record,
@@ -140,7 +141,8 @@ class OngoingRun:
         """The result of the dry run; see `Observation.refusals`."""
         self.judge_error = ""
         """Why the judge cannot be started; empty while it may."""
-        self.writers = HistoryWriters(services, scenario.metadata.namespace)
+        max_bytes = get_max_history_bytes(services.settings)
+        self.writers = HistoryWriters(services, scenario.metadata.namespace, directory, max_bytes)
         self.recovery = CatchUpCheck()
         self.serving = ServingMonitor(directory / BASELINE_FILE)
         self.not_serving: dict[str, str] = {}
@@ -508,7 +510,7 @@ class OngoingRun:
         if not is_over:
             await self.diagnostics.finish(self.secrets, read_rest=False)
         await self.diagnostics.close()
-        self.writers.close()
+        self.writers.close(is_over=is_over)
         self.collector.close()
         self._fast_polling.close()
         self.recorder.close()

@@ -53,7 +53,7 @@ from faultlab_operator.replay.view_model import (
     parse_unix_ms,
 )
 from faultlab_operator.scenario.collection.external_histories import get_writer_statuses
-from faultlab_operator.scenario.collection.history_merge import merge_statuses
+from faultlab_operator.scenario.collection.status_merge import merge_statuses
 from faultlab_operator.scenario.manifests import get_all_systems
 from faultlab_operator.scenario.phases import estimate_duration_ms
 from faultlab_operator.scenario.resource import Scenario

@@ -2,107 +2,137 @@
 
 import asyncio
 import contextlib
+import shutil
+from collections.abc import Iterable, Mapping
 from pathlib import Path
+from typing import Any, Final
 
-from faultlab.contract.load import LoadStatus
-from faultlab.history.events import HistoryError
+import msgspec
+from msgspec.structs import replace
+
+from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.masking.runs import RunMasker
 from faultlab_kube.objects import get_status, has_ended
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid
-from faultlab_operator.errors import MemberUnreachable, StorageError
+from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.members import LoadsHub
-from faultlab_operator.members.loads import make_hub_name
-from faultlab_operator.scenario.collection.history_merge import (
-    align_histories,
-    merge_histories,
-    merge_statuses,
-)
+from faultlab_operator.members.loads import make_hub_name, translate_disk_errors
 from faultlab_operator.scenario.collection.locust_files import save_locust_files
+from faultlab_operator.scenario.collection.pod_history import PodHistory, merge_pods
+from faultlab_operator.scenario.collection.status_merge import merge_statuses
 from faultlab_operator.scenario.environment import ObservedLoad
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
+FOLDER: Final = "collected"
+"""Where a run keeps its pods' histories until they are merged."""
+_SILENCE: Final = LoadWindow(0.0, 0.0, 0, 0, 0, None, None)
+
 
 def get_writer_statuses(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
-    """Returns each writer's latest status by pod, or None for a writer whose status is not known."""
-    return {pod: hub.get_status(namespace, make_hub_name(pod)) for pod in pods}
+    """Returns each writer's latest status by pod, or None for a writer whose status is not known.
+
+    A writer that has fallen silent has no operations in its window.
+    """
+    statuses: dict[str, LoadStatus | None] = {}
+    for pod in pods:
+        status = statuses[pod] = hub.get_status(namespace, make_hub_name(pod))
+        if status is not None and hub.is_silent(namespace, make_hub_name(pod)):
+            statuses[pod] = replace(status, window=_SILENCE)
+    return statuses
 
 
 class HistoryWriters:
     """The pods of one run that write their own histories. Close it when the run is over."""
 
-    def __init__(self, services: Services, namespace: str) -> None:
+    def __init__(self, services: Services, namespace: str, directory: Path, max_bytes: int) -> None:
+        """`directory` is the run's, and `max_bytes` the limit of all histories together."""
         self._services = services
         self._namespace = namespace
-        self._fast_polling: dict[str, contextlib.ExitStack] = {}
-        self._ended: set[str] = set()
+        self._folder = directory / FOLDER
+        self._max_bytes = max_bytes
+        self._histories: dict[str, PodHistory] = {}
+        self._collectors: dict[str, asyncio.Task[None]] = {}
+        self._fast_polling = contextlib.ExitStack()
+        self._live_pods: list[str] = []
 
     def refresh(self, pods: tuple[str, ...]) -> ObservedLoad:
-        """Polls the pods that are running from now on, and returns their combined state as that of one load.
+        """Follows the running pods from now on, and returns their combined state as that of one load.
 
-        The load counts as failed once any of the pods has ended.
+        A pod that is lost leaves a gap in the history. The load fails if it loses all pods, or one that has
+        never answered.
         """
-        hub = self._services.loads
+        lost: list[str] = []
+        self._live_pods = []
         for pod in pods:
+            if pod not in self._histories:
+                self._histories[pod] = PodHistory(
+                    self._services.loads, self._namespace, pod, self._folder, self._max_bytes // len(pods)
+                )
             manifest = self._services.cache.get("Pod", self._namespace, pod) or {}
-            status = get_status(manifest)
-            if has_ended(manifest):
-                self._ended.add(pod)
-            elif status.get("podIP"):
-                token = derive_token(self._services.key(), get_controller_uid(manifest) or "")
-                hub.follow(self._namespace, make_hub_name(pod), status["podIP"], token=token, notify=False)
-                if pod not in self._fast_polling:
-                    self._fast_polling[pod] = contextlib.ExitStack()
-                    self._fast_polling[pod].enter_context(hub.poll_fast(self._namespace, make_hub_name(pod)))
-        merged_status = merge_statuses(get_writer_statuses(hub, self._namespace, pods))
-        failed = f"{', '.join(sorted(self._ended))} ended, and the history with it" if self._ended else ""
-        return ObservedLoad(exists=True, status=merged_status, failed=failed)
+            has_answered = self._histories[pod].journal.exists()
+            if get_status(manifest).get("podIP") and not has_ended(manifest):
+                self._follow(pod, manifest)
+            elif has_answered or has_ended(manifest):
+                lost.append(pod)
+                if collector := self._collectors.pop(pod, None):
+                    collector.cancel()  # Another pod may get its address, and must not get its token.
+        statuses = get_writer_statuses(self._services.loads, self._namespace, pods)
+        last_statuses = [status for pod in lost if (status := statuses.pop(pod))]
+        status = merge_statuses(statuses, last_statuses)
+        fatal = [pod for pod in lost if not (statuses and self._histories[pod].journal.exists())]
+        return ObservedLoad(exists=True, status=status, failed=f"{', '.join(fatal)} ended" if fatal else "")
+
+    def _follow(self, pod: str, manifest: Mapping[str, Any]) -> None:
+        """Polls the running pod's status at its current address, and collects its history."""
+        hub = self._services.loads
+        name = make_hub_name(pod)
+        token = derive_token(self._services.key(), get_controller_uid(manifest) or "")
+        hub.follow(self._namespace, name, get_status(manifest)["podIP"], token=token, notify=False)
+        self._live_pods.append(pod)
+        if pod not in self._collectors:
+            self._fast_polling.enter_context(hub.poll_fast(self._namespace, name))
+            self._collectors[pod] = asyncio.create_task(self._histories[pod].collect_forever())
 
     async def finish(self) -> None:
         """Tells all writers to finish. Raises MemberUnreachable."""
         hub = self._services.loads
         await asyncio.gather(*(hub.finish(self._namespace, make_hub_name(pod)) for pod in self._live_pods))
 
-    @property
-    def _live_pods(self) -> list[str]:
-        """The names of the polled pods that have not ended."""
-        return [pod for pod in self._fast_polling if pod not in self._ended]
+    async def fetch(self, path: Path, masker: RunMasker) -> tuple[int, int]:
+        """Collects the rest of the histories, merges them into `path`, and saves Locust's files beside it.
 
-    async def fetch(
-        self, path: Path, masker: RunMasker, *, max_bytes: int, timeout_s: float
-    ) -> tuple[int, int]:
-        """Merges all histories into `path`, and saves Locust's masked files beside it.
-
-        Returns the merged history's size in bytes, and the wall time of its 0 in nanoseconds. Raises what
-        `LoadsHub.fetch_history` raises.
+        Returns the merged history's size in bytes, and the wall time of its 0 in nanoseconds. Raises
+        MemberUnreachable and StorageError.
         """
-        if not self._live_pods:
-            raise MemberUnreachable("no pod with a history is left")
-        hub = self._services.loads
-        bytes_per_pod = max_bytes // max(1, len(self._live_pods))
-        paths = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._live_pods}
-        try:
-            for pod, pod_path in paths.items():
-                name = make_hub_name(pod)
-                await hub.fetch_history(
-                    self._namespace, name, pod_path, max_bytes=bytes_per_pod, timeout_s=timeout_s
-                )
-            statuses = get_writer_statuses(hub, self._namespace, tuple(paths))
+        # All attempts end first, or one might still write after the run is over.
+        for result in await asyncio.gather(
+            *map(self._catch_up, self._histories.values()), return_exceptions=True
+        ):
+            if result is not None:
+                raise result
+        if self._live_pods:
             await self._save_locust_files(path.parent, masker)
-            alignment = align_histories(
-                {pod: status for pod, status in statuses.items() if status is not None}
-            )
-            try:
-                return await asyncio.to_thread(merge_histories, paths, alignment, path), alignment.first_ns
-            except HistoryError as error:
-                raise MemberUnreachable(f"a history cannot be read: {error}") from error
-            except OSError as error:
-                raise StorageError.from_os_error(error, "the history could not be kept") from error
-        finally:
-            for pod_path in paths.values():
-                pod_path.unlink(missing_ok=True)
+        try:
+            with translate_disk_errors():
+                chunks, start_ns = merge_pods(list(self._histories.values()))
+                return await asyncio.to_thread(_write_chunks, path, chunks), start_ns
+        except msgspec.DecodeError as error:
+            raise MemberUnreachable(f"a history cannot be read: {error}") from error
+
+    async def _catch_up(self, history: PodHistory) -> None:
+        """Collects the rest of a history. Raises MemberUnreachable only if a retry may complete it."""
+        await history.restore()
+        if history.pod not in self._live_pods:
+            return
+        try:
+            await history.catch_up()
+        except MemberUnreachable:
+            status = self._services.loads.get_status(self._namespace, make_hub_name(history.pod))
+            if status is not None and status.phase == "finished" and not history.is_complete:
+                raise
 
     async def _save_locust_files(self, directory: Path, masker: RunMasker) -> None:
         """Saves the Locust files of the first system with a dashboard, since a run has only one set."""
@@ -119,8 +149,18 @@ class HistoryWriters:
                 )
                 return
 
-    def close(self) -> None:
-        """Stops the fast polling of the pods, and makes the load hub forget them."""
-        for pod, polling in self._fast_polling.items():
-            polling.close()
+    def close(self, *, is_over: bool) -> None:
+        """Stops following the pods. Unless the run `is_over`, the next operator needs what was collected."""
+        for collector in self._collectors.values():
+            collector.cancel()
+        self._fast_polling.close()
+        for pod in self._histories:
             self._services.loads.forget(self._namespace, make_hub_name(pod))
+        if is_over:
+            shutil.rmtree(self._folder, ignore_errors=True)
+
+
+def _write_chunks(path: Path, chunks: Iterable[bytes]) -> int:
+    """Writes the file, and returns its size."""
+    with path.open("wb") as file:
+        return sum(map(file.write, chunks))

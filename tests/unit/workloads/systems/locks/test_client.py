@@ -98,7 +98,7 @@ def _loses_its_lock(monkeypatch: pytest.MonkeyPatch, answers: bool, work_s: floa
     while not contender.is_stopping:
         contender.contend()
     contender.close()
-    events: list[Event] = [msgspec.json.decode(line, type=Event) for line in recorder.history()]
+    events = sorted(msgspec.json.Decoder(Event).decode_lines(recorder.read_lines(0)), key=lambda e: e.time)
     by_name: dict[str, Operation] = {op.f: op for op in pair_events(events)}
     lost_s = by_name["lost"].start / 1e9
     lease_ends_s = lock.until - recorder.start_ns / 1e9
@@ -216,4 +216,4 @@ def test_the_statistics_that_clients_share_change_only_under_the_recorders_lock(
 def test_a_recorder_counts_with_or_without_a_history(keeps_history: bool, events: int) -> None:
     recorder = Recorder("x", "pod", 0, keeps_history=keeps_history)
     recorder.begin(0, "acquire").end("ok")
-    assert (len(recorder.history()), recorder.totals["ok"], recorder.missed) == (events, 1, 0)
+    assert (recorder.read_lines(0).count(b"\n"), recorder.totals["ok"], recorder.missed) == (events, 1, 0)

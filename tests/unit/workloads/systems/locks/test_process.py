@@ -14,6 +14,7 @@ import pytest
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.load import TOKEN_DIGEST
 from faultlab.contract.locks import LockersConfig
+from faultlab.history.collection import Excerpt
 from faultlab.history.events import Event
 from faultlab.history.operations import pair_events
 from faultlab.locks.servers import Servers
@@ -32,9 +33,19 @@ def asked(port: int, path: str, method: str = "GET", token: str = TOKEN) -> byte
     return fetch(f"http://127.0.0.1:{port}{path}", method, token=token)
 
 
-def holders(page: int) -> set[int]:
-    events = map(json.loads, asked(page, "/faultlab/history").splitlines())
-    return {event["process"] for event in events if (event["f"], event["type"]) == ("release", "ok")}
+def read_history(page: int, *, is_closed: bool = False) -> list[Event]:
+    """Returns the events so far in the order of time."""
+    lines = b""
+    while True:
+        excerpt = msgspec.json.decode(asked(page, f"/faultlab/excerpt?offset={len(lines)}"), type=Excerpt)
+        lines += excerpt.lines[1]
+        if not excerpt.has_backlog:
+            assert excerpt.is_last == is_closed
+            return sorted(msgspec.json.Decoder(Event).decode_lines(lines), key=lambda event: event.time)
+
+
+def holders(page: int) -> set[int | str]:
+    return {event.process for event in read_history(page) if (event.f, event.type) == ("release", "ok")}
 
 
 @pytest.mark.slow
@@ -81,10 +92,10 @@ def test_clients_share_a_lock_and_write_down_every_hold(
             refusal.value.close()
             asked(page, "/faultlab/finish", "POST")
             wait_until(lambda: json.loads(asked(page, "/faultlab/status"))["phase"] == "finished")
-            history = [
-                msgspec.json.decode(line, type=Event)
-                for line in asked(page, "/faultlab/history").splitlines()
-            ]
+            history = read_history(page, is_closed=True)
+            with pytest.raises(OSError, match="400") as refusal:
+                asked(page, "/faultlab/excerpt?offset=-1")
+            refusal.value.close()
             process.send_signal(signal.SIGTERM)
             assert process.wait(30) == 0
         with Servers([("127.0.0.1", client)], MAX_WAIT_S) as guarded:
@@ -101,7 +112,6 @@ def test_clients_share_a_lock_and_write_down_every_hold(
         inside += (event.f, event.type) == ("acquire", "ok")
         inside -= (event.f, event.type) == ("release", "invoke")
         assert inside in (0, 1)
-    assert [event.time for event in history] == sorted(event.time for event in history)
     waits = [op for op in pair_events(history) if op.f == "wait"]
     assert waits, "two of three always wait"
     # Redis has no queue: who waits asks again every 10 to 100 ms.
@@ -122,7 +132,7 @@ def test_clients_that_wait_for_their_turn_are_ready_and_leave_the_lock_alone(tmp
     ports = ["--listen", "127.0.0.1", "--admin-port", str(own), "--port", str(page)]
     with redis(store, tmp_path), started([*command, *ports], page):
         wait_until(lambda: json.loads(asked(page, "/faultlab/status")).get("runningSinceMonotonicNs"))
-        assert asked(page, "/faultlab/history") == b""
+        assert read_history(page) == []
 
 
 @pytest.mark.parametrize(("record", "signals"), [(False, [signal.SIGTERM]), (True, [])])

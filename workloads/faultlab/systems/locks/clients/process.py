@@ -20,6 +20,7 @@ from faultlab.contract.addresses import listen_host
 from faultlab.contract.load import REFUSAL, LoadStatus, may_serve
 from faultlab.contract.locks import Holding, LockersConfig, LockersStatus
 from faultlab.contract.member import MemberEvent
+from faultlab.history.collection import build_excerpt
 from faultlab.locks import LockError, locker
 from faultlab.locks.servers import Servers
 from faultlab.runtime.clock import SystemClock
@@ -207,7 +208,7 @@ class LockClientsProcess:
         return rendered
 
     async def _serve_history(self) -> None:
-        """Opens a port with the routes of a load pod, so that a run collects this history in the same way.
+        """Opens a port on which a run follows the clients like a load, and collects their history.
 
         Raises ListenError if the port cannot be opened.
         """
@@ -222,7 +223,7 @@ class LockClientsProcess:
         app = web.Application(middlewares=[require_token])
         app.router.add_get("/faultlab/status", self._load_status)
         app.router.add_post("/faultlab/finish", self._finish)
-        app.router.add_get("/faultlab/history", self._handle_history)
+        app.router.add_get("/faultlab/excerpt", self._handle_excerpt)
         self._runner = web.AppRunner(app, access_log=None, handle_signals=False, shutdown_timeout=0.2)
         await self._runner.setup()
         try:
@@ -244,12 +245,22 @@ class LockClientsProcess:
         self._stopping.set()
         return web.Response(status=202, text="{}")
 
-    async def _handle_history(self, _request: "web.Request") -> "web.Response":
-        """Answers with the recorded history, as one JSON document on each line."""
+    async def _handle_excerpt(self, request: "web.Request") -> "web.Response":
+        """Answers with an `Excerpt` of the history from the byte `offset` on. All events are late ones."""
         from aiohttp import web
 
-        lines = await asyncio.to_thread(self._recorder.history)
-        return web.Response(body=b"".join(lines), content_type="application/x-ndjson")
+        offset = request.query.get("offset", "")
+        if not re.fullmatch(r"[0-9]{1,15}", offset):
+            raise web.HTTPBadRequest(text="offset: write a number of bytes, such as 0\n")
+        was_closed = self._stopping.is_set() and not any(thread.is_alive() for thread in self._threads)
+        excerpt = build_excerpt(
+            (0, int(offset)),
+            (b"", self._recorder.read_lines(int(offset))),
+            was_closed=was_closed,
+            clock=time.monotonic_ns,
+            start_ns=self._recorder.start_ns,
+        )
+        return web.Response(body=msgspec.json.encode(excerpt), content_type="application/json")
 
     def load_status(self) -> LoadStatus:
         """Returns the phase and the counts of operations in the format of a load pod's status."""

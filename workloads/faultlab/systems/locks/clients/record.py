@@ -3,11 +3,11 @@
 import threading
 import time
 from collections import deque
-from operator import attrgetter
 from typing import Any, Final
 
 from faultlab.contract.load import LoadWindow, round_percentile
 from faultlab.contract.locks import LOST
+from faultlab.history.collection import EXCERPT_BYTES
 from faultlab.history.events import Event, EventType, encode_event
 from faultlab.runtime.durations import DurationHistogram
 
@@ -37,7 +37,8 @@ class Recorder:
         self._backend = backend
         self._member = member
         self._keeps_history = keeps_history
-        self._events: list[Event] = []
+        self._lines = bytearray()
+        self._events = 0
         self._processes: dict[tuple[int, str], int] = {}
         """Process numbers by client and lane; see `_get_lane`."""
         self._next_process = 0
@@ -98,11 +99,14 @@ class Recorder:
             self._ended += 1
             return self._ended
 
-    def history(self) -> list[bytes]:
-        """Returns a JSON line for each event, in order of time."""
+    def read_lines(self, offset: int) -> bytes:
+        """Returns the history's lines for an excerpt from this byte on.
+
+        They are in the order of recording, which is not that of time: some events are dated back.
+        """
         with self._lock:
-            events = sorted(self._events, key=attrgetter("time"))
-        return [encode_event(event) + b"\n" for event in events]
+            end = self._lines.find(b"\n", offset + EXCERPT_BYTES) + 1
+            return bytes(self._lines[offset : end or None])
 
     def window(self) -> LoadWindow:
         """Counts the outcomes of the last second, and adds the percentiles of recent acquisitions."""
@@ -124,21 +128,14 @@ class Recorder:
         """Appends an event to the history, or counts it as missed if the history is full."""
         if not self._keeps_history:
             return
-        if len(self._events) >= MAX_EVENTS:
+        if self._events >= MAX_EVENTS:
             self.missed += 1
             return
-        self._events.append(
-            Event(
-                process=process,
-                type=type_,
-                f=f,
-                key=self._backend,
-                value=value,
-                time=at_ns - self.start_ns,
-                member=self._member,
-                error=error,
-            )
-        )
+        event = Event(process, type_, f, self._backend, value, at_ns - self.start_ns)
+        event.member = self._member
+        event.error = error
+        self._lines += encode_event(event) + b"\n"
+        self._events += 1
 
 
 def _get_lane(f: str) -> str:
