@@ -13,7 +13,7 @@ CHAPTERS: Final[Mapping[str, str]] = {
     "raft-limit raft-distributed-load",
     "Data Partitioning & Replication": "quorum-* node-* celebrity-* moving-hot-spot sequential-ids zipf "
     "slow-node directory-fails-over partition-during-a-move redis-sentinel-* postgres-* multi-leader-* "
-    "consistent-hashing redis-cluster-* valkey-*",
+    "incident consistent-hashing redis-cluster-* valkey-*",
     "Distributed Transactions": "two-phase-commit-* saga-* choreography no-transactions slow-participant "
     "read-model-lags replay lost-update read-skew write-skew long-fork serializable-failover",
     "Clocks & Ordering": "timestamps-* raft-clock-* quorum-last-writer-wins quorum-vector-clocks",

@@ -40,6 +40,7 @@ from faultlab_operator.scenario.dry_run import (
     find_unsupported_expectations,
 )
 from faultlab_operator.scenario.environment import Progress
+from faultlab_operator.scenario.load_changes import find_load_errors
 from faultlab_operator.scenario.manifests import build_all_manifests
 from faultlab_operator.scenario.phases import plan
 from faultlab_operator.scenario.resource import Scenario
@@ -178,6 +179,7 @@ def _admit_scenario(document: Document, namespace: str) -> Scenario:
         raise CliError(f"the scenario is not valid: {error}") from error
     get_simulated_cluster(scenario)
     spec_errors = [*find_unsupported_expectations(scenario), *find_hit_by_errors(scenario)]
+    spec_errors += find_load_errors(scenario)
     for manifest in build_all_manifests(scenario, scenario.spec.seed or 0):
         try:
             admission.admit(manifest)

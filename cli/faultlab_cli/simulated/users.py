@@ -21,6 +21,7 @@ from faultlab.load.drivers.contract import Indefinite, NotSent, Reply
 from faultlab.load.plan import describe_met_stop_condition, multiplier_at
 from faultlab.load.recorder import history_path
 from faultlab.load.worker import StoreWorker
+from faultlab.load.worker_settings import Traffic
 from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.simulation.cluster import RaftSimulation
@@ -54,6 +55,7 @@ class SimulatedLoad:
             connect=self._connect,
         )
         self._base_rate = config.arrival.rate
+        self._phase: str | None = None
         self._rate_factor = 1.0
         self._begun_at_ns: int | None = None
         self._end_reason = ""
@@ -75,6 +77,19 @@ class SimulatedLoad:
         if self._begun_at_ns is None:
             self._begun_at_ns = self.simulation.loop.now
             self._follow_plan()
+
+    def apply_offer(self, offer: LoadOffer) -> None:
+        """Begins the offer's phase with its rate, mix and keys, as a load pod does."""
+        if offer.phase == self._phase:
+            return
+        self._phase = offer.phase
+        self._change_log.record("phase", "scenario", f"began the phase {offer.phase}")
+        if offer.arrival is not None and offer.arrival.rate != self._base_rate:
+            self._base_rate = offer.arrival.rate
+            self._worker.reset_rate(self._base_rate and self._base_rate * self._rate_factor)
+        if offer.mix is not None and offer.keys is not None:
+            first = self._config
+            self._worker.change_traffic(Traffic(offer.mix, offer.keys, first.keys, first.key_prefix))
 
     def _follow_plan(self) -> None:
         """Applies the load plan at the current time as a load pod does, and schedules its own next call.
@@ -120,7 +135,8 @@ class SimulatedLoad:
             started_at_monotonic_ns=self._started_at_ns,
             running_since_monotonic_ns=worker.recorder.first_completion_ns,
             unread=worker.unread,
-            told=LoadOffer(begin=True) if self._begun_at_ns is not None else None,
+            offered_per_second=None if self._phase is None else self._base_rate,
+            told=LoadOffer(begin=self._begun_at_ns is not None, phase=self._phase),
             changes=tuple(self._change_log.changes),
             times=self._rate_factor if self._config.shape else None,
             ended=self._end_reason,

@@ -28,7 +28,8 @@ from faultlab_operator.faults.node.resource import NodeFault
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge_run import judge_directory
-from faultlab_operator.loads.pod import build_load_config
+from faultlab_operator.loads.offers import build_offer
+from faultlab_operator.loads.pod import PROTOCOL_WITH_SESSIONS, build_load_config
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.record import HISTORY_FILE, get_history_bytes, write_record
@@ -38,6 +39,8 @@ from faultlab_operator.scenario.environment import (
     ApplyLoad,
     ApplySystem,
     BeginPlan,
+    ChangeLoad,
+    ChangeSystem,
     Cleanup,
     CollectHistory,
     CreateFault,
@@ -51,6 +54,7 @@ from faultlab_operator.scenario.environment import (
     OfferAtMost,
     Progress,
 )
+from faultlab_operator.scenario.load_changes import build_load_patch, build_load_specs
 from faultlab_operator.scenario.manifests import (
     build_fault_manifest,
     build_load_manifest,
@@ -96,6 +100,7 @@ class SimulatedEnvironment:
         self._users: SimulatedLoad | None = None
         self._load_started_at: str | None = None
         self._deployed = False
+        self._applied_changes = 0
         self._event_cursors: dict[str, int] = {}
         self._history_complete = False
         self._verdict: Verdict | None = None
@@ -148,6 +153,13 @@ class SimulatedEnvironment:
                 if duration is not None:
                     fault["spec"]["duration"] = duration
                 self._faults.create(name, fault, self.seed + index)
+            case ChangeLoad(changed) if self._users is not None:
+                manifest = build_load_manifest(self.scenario, self.seed)
+                manifest["spec"] = build_load_specs(self.scenario.spec)[changed]
+                manifest["metadata"] |= build_load_patch(self.scenario.spec, changed)["metadata"]
+                self._users.apply_offer(build_offer(LoadTest.parse(manifest), PROTOCOL_WITH_SESSIONS))
+            case ChangeSystem(_, changed):
+                self._applied_changes = changed + 1  # It only begins a phase.
             case HealFault(name):
                 self._faults.heal(name)
             case BeginPlan() if self._users is not None:
@@ -176,7 +188,9 @@ class SimulatedEnvironment:
             return ObservedSystem()
         leaderless = [name for name in self.sim.machines if not self._knows_leader(name)]
         waiting_message = f"{', '.join(leaderless)} have no leader yet" if leaderless else ""
-        return ObservedSystem(exists=True, ready=not leaderless, message=waiting_message)
+        return ObservedSystem(
+            exists=True, ready=not leaderless, message=waiting_message, applied_changes=self._applied_changes
+        )
 
     def _knows_leader(self, name: str) -> bool:
         """Returns whether the named member is running and knows of a leader."""
@@ -292,7 +306,12 @@ def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
     for entry in scenario.spec.timeline:
         unsupported_features.update(find_unsupported(entry.fault.kind, entry.fault.spec.wire()))
     specs = [scenario.spec.wire(), *(entry.fault.spec.wire() for entry in scenario.spec.timeline)]
-    for field in ("nemesis", "changes", "flapping", "dryRun"):
+    for change in scenario.spec.changes:
+        if not change.is_for_load and change.spec.wire():
+            unsupported_features.add("changes of a system")
+        elif "users" in change.spec.wire():
+            unsupported_features.add("changes of the load's users")
+    for field in ("nemesis", "flapping", "dryRun"):
         if any(spec.get(field) for spec in specs):
             unsupported_features.add(field)
     if any(spec.get("clients") == "split" for spec in specs):
@@ -315,7 +334,13 @@ def get_simulated_cluster(scenario: Scenario) -> RaftCluster:
     load = scenario.spec.load
     if load is not None and load.locustfile is not None:
         raise NotSimulatedError("the simulation has only the lab's own clients, and runs no Locust file")
-    if load is not None and load.shape is not None and load.arrival.mode != "constantRate":
+    arrivals = [spec.get("arrival") or {} for spec in build_load_specs(scenario.spec)]
+    is_ever_closed = any(arrival.get("mode") != "constantRate" for arrival in arrivals)
+    if (
+        load is not None
+        and load.shape is not None
+        and (load.arrival.mode != "constantRate" or is_ever_closed)
+    ):
         raise NotSimulatedError(
             "the simulation can shape only a constant rate (load.arrival.mode: constantRate)"
         )

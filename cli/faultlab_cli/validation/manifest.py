@@ -164,7 +164,16 @@ class _ManifestCheck:
     def _report_missed_workload(
         self, scenario: Document, patch: Document, schema: Schema, path: FieldPath
     ) -> bool:
-        """Reports a change that names a lab's system but is meant for a workload. Returns whether it did."""
+        """Reports a change that names a lab's system but is meant for a workload or for the load.
+
+        Returns whether it did.
+        """
+        for field in sorted(
+            {"users", "arrival", "mix", "keys"} & (patch.keys() - schema["properties"].keys())
+        ):
+            advice = "to change the load, write system: {kind: LoadTest} in the change"
+            self._report((*path, field), f"the changed system has no such field; {advice}")
+            return True
         fields = [
             field for field in ("replicas", "template") if field in patch.keys() - schema["properties"].keys()
         ]

@@ -26,12 +26,14 @@ from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.invariants import INVARIANTS, collect_system_checks
 from faultlab_operator.judge.leaks.declaration import is_leak_check
+from faultlab_operator.judge.phases import get_phase_window
 from faultlab_operator.judge.prevention import mark_prevented, was_never_tested
 from faultlab_operator.judge.steady.requests import make_printable
 from faultlab_operator.runs.errors import SpecError
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Invariant, Measure, Measurement, OfHistory
+from faultlab_operator.systems.system_run import Ending
 
 ALWAYS_CHECKED = "invariants"
 """Allowed in `expect` but redundant, since every invariant is always checked."""
@@ -93,6 +95,8 @@ def _run_check(entry: ExpectEntry, findings: CheckContext) -> CheckRecord | None
 
 def _run_measure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     """Returns the result of one of `SYSTEM_MEASURES`, which is `unknown` if a busy machine explains it."""
+    if entry.during:
+        return _check_phase_measure(entry, findings)
     name = get_check_name(entry)
     record = _check_measure_limit(entry, findings.measured.system_measurements[name])
     operations = findings.measured.run.operations
@@ -100,6 +104,28 @@ def _run_measure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
         under_load = [Window(operations[0].start, operations[-1].start)]
         if findings.starvation.disturbs(under_load):
             return findings.starvation.excuse(record, under_load, "under load")
+    return record
+
+
+def _check_phase_measure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
+    """Returns the result of a system's measure over the last seconds of the phase that the entry names."""
+    name = str(entry.check)
+    phase = str(entry.during)
+    measure = SYSTEM_MEASURES[name].by
+    try:
+        window = get_phase_window(findings.measured.run, phase)
+    except Unmeasurable as error:
+        return make_unknown(name, f"cannot be measured: {error}")
+    if window.seconds <= measure.ending_s:
+        return make_unknown(name, f"{phase} was too short: let it last {measure.ending_s + 1}s or more")
+    measurements = [
+        measure.take(system.run._replace(ending=Ending(window.end_ns, phase)))
+        for system in findings.measured.systems
+        if name in system.kind.checks.decided_by(Measure)
+    ]
+    record = _check_measure_limit(entry, measurements)
+    if record.result == "fail" and measure.is_timed and findings.starvation.disturbs([window]):
+        return findings.starvation.excuse(record, [window], f"during {phase}")
     return record
 
 

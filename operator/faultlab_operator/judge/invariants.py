@@ -20,10 +20,12 @@ from faultlab.text import join_names
 from faultlab_operator.judge.checks.outcomes import convert_outcome_to_record, make_unknown_for_gap
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import find_stale_reads
+from faultlab_operator.judge.phases import find_phases
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import ByT, Check, Invariant, Measure, Measurement
 from faultlab_operator.systems.contract import Judge, System, SystemRun
+from faultlab_operator.systems.system_run import Ending
 
 MAX_OFFENDING_EVENTS = 20
 """The limit on the events kept as evidence. People read them, and the first violations are enough."""
@@ -134,6 +136,8 @@ def iter_system_runs(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterato
     record = run.record
     records = {fault.name: fault for fault in record.faults}
     targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
+    # The last phase may have no writes, which otherwise show where the load ends.
+    ending = Ending(max((phase.window.end_ns for phase in find_phases(run)), default=None))
     for name, kind in record.kinds.items():
         system = SYSTEMS.get(kind)
         if system is None:
@@ -152,6 +156,7 @@ def iter_system_runs(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterato
             lambda operations: find_stale_reads(operations)[1],
             fault_records=[records[fault.name] for fault in faults],
             gaps=run.gaps,
+            ending=ending,
         )
         yield JudgedSystem(name, system, system_run)
 

@@ -14,6 +14,7 @@ from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import availability
 from faultlab_operator.judge.availability import MeasuredDuration, Window
 from faultlab_operator.judge.measurements import Measurements
+from faultlab_operator.judge.phases import find_phases
 from faultlab_operator.judge.reachability import compute_reachability
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.systems.checks import Check
@@ -30,11 +31,13 @@ class DurationMeasure(NamedTuple):
 def measure_durations(measured: Measurements) -> dict[str, MeasuredDuration]:
     """Returns the longest value of each measure over the faults, by the measure's name.
 
-    If the writes before the first fault were too sparse, the results have only bounds.
+    If the writes were too sparse before the first fault, or in a phase with a fault, the results have only
+    bounds.
     """
     if not measured.faults:
         return mark_all_unmeasurable("no fault was injected and healed while the load ran")
-    sparse = availability.explain_sparse_writes(measured.useful_operations, measured.baseline)
+    steady = _find_sparsest_window(measured)
+    sparse = availability.explain_sparse_writes(measured.useful_operations, steady)
     durations: dict[str, MeasuredDuration] = {}
     for name, check in MEASURES.items():
         by_fault = [
@@ -44,8 +47,19 @@ def measure_durations(measured: Measurements) -> dict[str, MeasuredDuration]:
         durations[name] = _select_longest(by_fault)
     if sparse is None:
         return durations
-    resolution_ms = availability.estimate_resolution_ms(measured.useful_operations, measured.baseline)
+    resolution_ms = availability.estimate_resolution_ms(measured.useful_operations, steady)
     return {name: _to_bounds(measure, sparse, resolution_ms) for name, measure in durations.items()}
+
+
+def _find_sparsest_window(measured: Measurements) -> Window:
+    """Returns the baseline or, if fewer writes were offered in it, a phase that a fault overlaps."""
+    windows = [measured.baseline]
+    for _, window, _ in find_phases(measured.run):
+        faults = (fault.window for fault in measured.faults)
+        if any(fault.start_ns < window.end_ns and window.start_ns < fault.end_ns for fault in faults):
+            windows.append(window)
+    operations = measured.useful_operations
+    return min(windows, key=lambda window: availability.measure_offered_writes_per_s(operations, window))
 
 
 def _to_bounds(measure: MeasuredDuration, reason: str, resolution_ms: float | None) -> MeasuredDuration:

@@ -175,7 +175,17 @@ def _forbid_with_locustfile(field: str, is_default: str, reason: str) -> Rule:
 
 
 _OTHER_OPERATIONS: Final = ("cas", "append", "incr", "propose", "delete", "update", "txn")
-_KEY_SETTINGS: Final = ("hotKeys", "hotReads", "hotWrites", "moveEvery", "valueBytes", "hotItems", "ordered")
+_KEY_SETTINGS: Final = (
+    "hotKeys",
+    "hotReads",
+    "hotWrites",
+    "moveEvery",
+    "valueBytes",
+    "hotItems",
+    "ordered",
+    "firstHotKey",
+    "prefix",
+)
 
 LOCUSTFILE_RULES: Final = (
     _forbid_with_locustfile(

@@ -13,6 +13,7 @@ from faultlab.contract.limit import FIRST_RATE
 from faultlab.contract.load import (
     FOLLOW_MEMBERS,
     JOIN_KEY,
+    PLANNED_MIXES,
     PROGRESS,
     Arrival,
     Keys,
@@ -134,7 +135,7 @@ def convert_arrival(load: LoadTest) -> Arrival:
 
 def convert_keys(load: LoadTest) -> Keys:
     """Converts the spec's keys; omitted fields take the defaults of `Keys`."""
-    settings = load.spec.keys.model_dump(exclude_none=True)
+    settings = load.spec.keys.model_dump(exclude_none=True, exclude={"prefix"})
     if (every := settings.pop("move_every", None)) is not None:
         settings["move_every_ms"] = round(Duration(every).ms)
     return Keys(**settings)
@@ -236,7 +237,8 @@ def build_load_config(
         workers=spec.workers,
         worker_pods=spec.worker_pods,
         arrival=convert_arrival(load),
-        mix=_choose_mix(load, speaks),
+        mix=choose_mix(load, speaks),
+        planned_mixes=_read_planned_mixes(load),
         keys=convert_keys(load),
         operation_timeout_ms=round(spec.operation_timeout.ms),
         retries=spec.retries,
@@ -270,7 +272,7 @@ def build_load_config(
     )
 
 
-def _choose_mix(load: LoadTest, speaks: str) -> Mix:
+def choose_mix(load: LoadTest, speaks: str) -> Mix:
     """Returns the mix of the lab's own clients. By default it appends, because a write can hide a loss.
 
     Lists would fill the store under a load that never ends, and they have neither hot keys nor padding. They
@@ -279,7 +281,7 @@ def _choose_mix(load: LoadTest, speaks: str) -> Mix:
     spec = load.spec
     if spec.client:
         return Mix()
-    has_plain_keys = spec.keys == type(spec.keys)(count=spec.keys.count)
+    has_plain_keys = spec.keys == type(spec.keys)(count=spec.keys.count, prefix=spec.keys.prefix)
     may_grow = spec.record and spec.find_limit is None
     if spec.mix is None and may_grow and has_plain_keys and speaks in PROTOCOLS_WITH_LISTS:
         return Mix(read=50, write=0, append=50)
@@ -290,14 +292,25 @@ def _choose_key_prefix(load: LoadTest, restarts: int) -> str:
     """Returns the prefix of the load's keys.
 
     A system outlives its loads, so a pod gets fresh keys: it must not read what an earlier one wrote, or
-    repeat the id of an order. Only plain reads and writes that nobody checks can keep a readable name, and
-    only in the lab's own systems, where it cannot be that of a user's key.
+    repeat the id of an order. Only registers and counters that nobody checks can keep a readable name, and
+    only in the lab's own systems, where it cannot be that of a user's key. The spec may name a prefix itself.
     """
+    if load.spec.keys.prefix is not None:
+        return f"{load.spec.keys.prefix}-"
     operations = {name for name, weight in load.spec.weights.items() if weight}
-    if load.is_standing and load.spec.system.kind != EXTERNAL_SYSTEM_KIND and operations <= {"read", "write"}:
+    is_plain = operations <= {"read", "write", "cas", "delete", "incr"}
+    if load.is_standing and load.spec.system.kind != EXTERNAL_SYSTEM_KIND and is_plain:
         return f"{load.metadata.name}-"
     suffix = f"r{restarts}" if restarts else ""
     return f"{load.metadata.uid[:8]}{suffix}-"
+
+
+def _read_planned_mixes(load: LoadTest) -> tuple[Mix, ...]:
+    """Returns the mixes that the load's Scenario put in an annotation; none for a LoadTest on its own."""
+    try:
+        return msgspec.json.decode(load.metadata.annotations[PLANNED_MIXES], type=tuple[Mix, ...])
+    except (KeyError, msgspec.DecodeError):
+        return ()
 
 
 def _read_timeouts(load: LoadTest) -> Timeouts:

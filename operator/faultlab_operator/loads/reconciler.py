@@ -21,8 +21,9 @@ from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key
 from faultlab_operator.errors import Blocked, MemberUnreachable, Refused
 from faultlab_operator.kube.conditions import set_condition
+from faultlab_operator.loads.offers import build_offer, dump_fixed_fields
 from faultlab_operator.loads.own_code import check_locustfile, read_ca_certificates, reword_for_field
-from faultlab_operator.loads.pod import SecretCopy, build_load_children, choose_scheduling, convert_arrival
+from faultlab_operator.loads.pod import SecretCopy, build_load_children, choose_scheduling
 from faultlab_operator.loads.protocol import choose_protocol, describe_protocol_mismatch, list_endpoints
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
 from faultlab_operator.loads.secrets import copy_secrets, create_join_key
@@ -45,7 +46,6 @@ from faultlab_operator.loads.status import (
 )
 from faultlab_operator.loads.worker_pods import WorkerProblem, delete_worker_pods, keep_worker_pods
 from faultlab_operator.resources.base import Condition, Resource, find_condition
-from faultlab_operator.resources.scheduling import Scheduling
 from faultlab_operator.resources.system import AVAILABLE
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -224,12 +224,8 @@ class LoadTestReconciler:
         )
 
     def _hash_settings(self, load: LoadTest, system: Resource) -> str:
-        """Returns a digest of the settings whose change needs a new pod.
-
-        A pod follows users and rate, and a master the number of its worker pods.
-        """
-        followed = {"users", "arrival", "worker_pods"}
-        fixed = load.spec.model_dump(mode="json", exclude={*followed, *Scheduling.model_fields})
+        """Returns a digest of the settings whose change needs a new pod."""
+        fixed = dump_fixed_fields(load.spec)
         fixed |= choose_scheduling(load, self._services.settings.load_scheduling).dump_scheduling()
         if load.spec.worker_pods:
             fixed["worker_pods"] = load.spec.dump_scheduling()
@@ -291,7 +287,7 @@ class LoadTestReconciler:
         if is_alive and not is_over:
             worker_problem = await keep_worker_pods(services, load, pod, status)
         if status is not None:
-            await self._send_spec_changes(load, status)
+            worker_problem = await self._send_spec_changes(load, status) or worker_problem
         if status is None or status.phase == "starting":
             if is_over and load.spec.worker_pods:
                 return None  # The master still waits for the worker pod by which the load has failed.
@@ -414,24 +410,28 @@ class LoadTestReconciler:
             phase = "Failed" if is_permanent and load.metadata.belongs_to_scenario else phase
         await self._write_status(load, phase, False, reason, message)
 
-    async def _send_spec_changes(self, load: LoadTest, status: LoadStatus) -> None:
-        """Sends changed users, arrival or worker pods from the spec to the load; only logs a failure.
+    async def _send_spec_changes(self, load: LoadTest, status: LoadStatus) -> WorkerProblem | None:
+        """Sends the load the changes of the spec that it can follow, and returns why it did not take them.
 
         The load remembers what it was told, and applies only the fields that differ. So an edit on Locust's
         page lasts until the spec changes that field, even if the operator restarts.
         """
         if status.told is None or status.phase not in ("starting", "running", "stopped"):
-            return
-        offer = LoadOffer(load.spec.users, convert_arrival(load), worker_pods=load.spec.worker_pods)
+            return None
+        system = self._find_system(load)
+        offer = build_offer(
+            load, None if system is None else SYSTEMS[system.kind_name].clients.speaks(system)
+        )
         if status.phase == "starting":
             # Otherwise the master would wait for a pod that has been scaled away.
             offer = LoadOffer(worker_pods=load.spec.worker_pods)
         if not offer.find_changes(status.told):
-            return
+            return None
         try:
             await self._services.loads.offer(load.metadata.namespace, load.metadata.name, offer)
         except MemberUnreachable as error:
-            log.warning("%s; it is tried again", error)
+            return WorkerProblem("ChangeNotApplied", f"the load goes on as before its spec changed: {error}")
+        return None
 
     async def _send_member_addresses(self, load: LoadTest, system: Resource, status: LoadStatus) -> None:
         """Sends the load the new addresses of members whose pods were deleted, recreated or replaced.

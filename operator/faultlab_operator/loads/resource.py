@@ -11,7 +11,16 @@ from faultlab_operator.loads.client import CLIENT_RULES, Client, resolve_weights
 from faultlab_operator.loads.limit import LIMIT_RULES, FindLimit, Limit
 from faultlab_operator.loads.locustfile import LOCUSTFILE_RULES, Locustfile
 from faultlab_operator.loads.transactions import TRANSACTION_RULES, Transactions
-from faultlab_operator.resources.base import AGE, Column, Model, RecordingResource, Rule, Status, Text
+from faultlab_operator.resources.base import (
+    AGE,
+    Column,
+    Model,
+    RecordingResource,
+    Rule,
+    Status,
+    Text,
+    pattern_field,
+)
 from faultlab_operator.resources.containers import SecretName
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.resources.scheduling import SCHEDULING_FIELDS, Scheduling
@@ -86,6 +95,14 @@ class Mix(Model):
 
 
 _REST_DESCRIPTION: Final = "The rest is spread evenly over all keys."
+FIXED_KEY_FIELDS: Final = ("prefix", "ordered", "valueBytes", "hotItems")
+"""The fields of `keys` that a running load cannot follow: they decide what is stored under which name."""
+KeyPrefix = Annotated[
+    str,
+    pattern_field(
+        "^[a-z0-9]([a-z0-9-]*[a-z0-9])?$", "write lower-case letters, digits and -, as in shop", 32
+    ),
+]
 
 
 class Keys(Model):
@@ -114,6 +131,13 @@ class Keys(Model):
         le=100_000,
         description="For hotspot and moving: how many keys are hot at a time, neighbours in their order. 1 "
         "when left out.",
+    )
+    first_hot_key: int | None = Field(
+        default=None,
+        ge=0,
+        le=100_000,
+        description="For hotspot and moving: the number of the first hot key. Change it to move the hot "
+        "spot. 0 when left out.",
     )
     hot_reads: float | None = Field(
         default=None,
@@ -147,11 +171,20 @@ class Keys(Model):
         "for stores that keep neighbours together. hotspot, moving and latest always do, and sequential with "
         "the number at the end (ID-k000007).",
     )
+    prefix: KeyPrefix | None = Field(
+        default=None,
+        description="The ID in the keys' names, so that you know them beforehand. The load overwrites keys "
+        "of these names. A Scenario takes it only for one of the lab's systems that it creates itself.",
+    )
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
             "!has(self.hotKeys) || self.hotKeys <= self.count",
             "there are more hot keys than keys: write hotKeys no greater than count",
+        ),
+        Rule(
+            "!has(self.firstHotKey) || self.firstHotKey < self.count",
+            "keys are numbered from 0: write a firstHotKey less than count",
         ),
         Rule(
             (
@@ -321,8 +354,9 @@ _SHAPE_FITS: Final = (
 
 
 class LoadTestSpec(Scheduling):
-    """What load is wanted. Users and arrival are followed while it runs, and a standing load also follows
-    workerPods. Other changes restart a standing load, and are refused for one that records a history."""
+    """What load is wanted. Users, arrival, mix and keys are followed while it runs, and a standing load also
+    follows workerPods. Other changes restart a standing load, and are refused for one that records a history.
+    """
 
     system: SystemReference
     locustfile: Locustfile | None = Field(
@@ -464,6 +498,10 @@ class LoadTestSpec(Scheduling):
             "lower times, or more workers",
         ),
         *LIMIT_RULES,
+        Rule(
+            "!has(self.keys.prefix) || !has(self.mix) || self.mix.order == 0",
+            "a shop refuses the ids of an earlier load's orders: leave keys.prefix out",
+        ),
         *LOCUSTFILE_RULES,
         *TRANSACTION_RULES,
         *CLIENT_RULES,
@@ -555,20 +593,28 @@ _IS_OVER: Final = (
 )
 
 
-def _freeze_after_start(field: str, *, optional: bool = False) -> Rule:
+_FOLLOWS_TRAFFIC: Final = "!has(self.spec.client) && !has(self.spec.locustfile) && !has(self.spec.findLimit)"
+
+
+def _freeze_after_start(field: str, *, optional: bool = False, unless: str = "") -> Rule:
     """Returns the rule that a spec field cannot change once the load has begun, since the history relies on
     it. A standing load is restarted instead, unless the field says what kind of load it is.
+
+    `unless` is a CEL condition under which the field may change all the same.
     """
     same = f"self.spec.{field} == oldSelf.spec.{field}"
     if optional:
         both = f"has(self.spec.{field}) == has(oldSelf.spec.{field})"
         same = f"({both} && (!has(self.spec.{field}) || {same}))"
+    if unless:
+        same = f"({unless}) || {same}"
     if field not in ("system", "record"):
         same = f"has(oldSelf.status.restarts) || {same}"
     return Rule(
         f"!({_HAS_BEGUN}) || {same}",
         f"spec.{field} is fixed once the load has begun: write it as it was, or delete the LoadTest and "
-        "apply it again; users and arrival can be changed while it runs",
+        "apply it again; users and arrival can be changed while it runs, and the lab's own clients also "
+        "follow mix and most of keys",
     )
 
 
@@ -614,8 +660,9 @@ class LoadTest(RecordingResource):
         _freeze_after_start("workload", optional=True),
         _freeze_after_start("workers"),
         _freeze_after_start("workerPods", optional=True),
-        _freeze_after_start("mix", optional=True),
-        _freeze_after_start("keys"),
+        _freeze_after_start("mix", optional=True, unless=_FOLLOWS_TRAFFIC),
+        _freeze_after_start("keys", unless=_FOLLOWS_TRAFFIC),
+        *(_freeze_after_start(f"keys.{field}", optional=True) for field in FIXED_KEY_FIELDS),
         _freeze_after_start("transactions", optional=True),
         _freeze_after_start("roam"),
         _freeze_after_start("fixedMap", optional=True),

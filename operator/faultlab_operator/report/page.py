@@ -22,6 +22,7 @@ from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.diagnosis.findings import Diagnosis
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.phases import find_phases
 from faultlab_operator.judge.reachability import compute_reachability, get_leader_title
 from faultlab_operator.judge.story import topology
 from faultlab_operator.judge.story.faults import describe_restarts, find_fenced_members
@@ -190,7 +191,7 @@ def _build_replay(
 
 
 def build_time_axis(run: RecordedRun, buckets: Buckets) -> TimeAxis:
-    """Returns the time axis that all of the run's charts share, with its faults and elections."""
+    """Returns the time axis that all of the run's charts share, with its faults, phases and elections."""
     start, end = buckets.start_s, max(buckets.end_s, buckets.start_s + 1)
     bands: list[Band] = []
     marks: list[Mark] = []
@@ -202,7 +203,8 @@ def build_time_axis(run: RecordedRun, buckets: Buckets) -> TimeAxis:
             healed = None if fault.healed_at is None else to_history_ns(record, fault.healed_at) / NS_PER_S
             label = _format_band_label(fault, record)
             bands.append(Band(to_history_ns(record, fault.onset) / NS_PER_S, healed or end, label))
-        marks = [
+        marks = [Mark(phase.window.start_ns / NS_PER_S, f"phase {phase.name}") for phase in find_phases(run)]
+        marks += [
             Mark(event.time_ns / NS_PER_S, _describe_election(event, record))
             for event in run.events
             if is_election(event) and event.time_ns is not None and event.time_ns >= start * NS_PER_S

@@ -70,6 +70,8 @@ ARTIFACTS = (
 ROLLOUT_STARTED = "RolloutStarted"
 ROLLOUT_COMPLETED = "RolloutCompleted"
 """The types of the two events about a change to a Deployment or StatefulSet, which share their subject."""
+PHASE_BEGAN = "PhaseBegan"
+"""The type of the event about a change that begins a phase. Its subject is the phase."""
 
 
 def sends_requests(load: Mapping[str, Any], system: Mapping[str, Any]) -> bool:
@@ -307,7 +309,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         load = self.spec["load"]["system"] if self.has_load else None
         for change in self.spec.get("changes") or ():
             if (change.get("system") or load) == load:
-                spec = apply_merge_patch(spec, change["spec"])
+                spec = apply_merge_patch(spec, change.get("spec") or {})
                 yield spec
 
 

@@ -125,6 +125,12 @@ class _Fault(msgspec.Struct, frozen=True):
 class ChangeEntry(msgspec.Struct, frozen=True):
     at: str = "0s"
     spec: _Spec = {}
+    name: str | None = None
+
+
+def format_phase(name: str | None, index: int) -> str:
+    """Returns the name of the phase that entry `index` of `changes` begins, given that entry's `name`."""
+    return name or f"changes.{index}"
 
 
 class TimelineEntry(msgspec.Struct, frozen=True):
@@ -191,6 +197,11 @@ class RecordedSpec(msgspec.Struct, frozen=True, rename="camel"):
     unpreventable: str = ""
     invocation: Invocation = Invocation()
     end_when_recovered: bool = False
+
+    @property
+    def phase_names(self) -> list[str]:
+        """The names of the `changes`, by which an expectation can choose a phase."""
+        return [change.name for change in self.changes if change.name]
 
 
 def read_spec(spec: Mapping[str, Any]) -> RecordedSpec:

@@ -22,6 +22,7 @@ from faultlab_operator.judge.figures.bounds import find_period_errors
 from faultlab_operator.loads.secrets import list_supplied_variables
 from faultlab_operator.scenario.collection.capacity import find_capacity_errors
 from faultlab_operator.scenario.hit_by import find_reference_errors
+from faultlab_operator.scenario.load_changes import find_load_errors
 from faultlab_operator.scenario.manifests import (
     build_all_manifests,
     build_fault_manifest,
@@ -59,6 +60,7 @@ async def find_refusals(services: Services, scenario: Scenario, seed: int) -> tu
         *find_faults_without_targets(scenario),
         *find_hit_by_errors(scenario),
         *find_splits_without_worker_pods(scenario),
+        *find_load_errors(scenario),
     ]
     if scenario.spec.load is None:
         problems += find_unrecorded_systems(scenario, services.cache)
@@ -70,7 +72,7 @@ async def find_refusals(services: Services, scenario: Scenario, seed: int) -> tu
         *(_describe_missing_system(services, scenario, system) for system in get_external_systems(scenario)),
         *(_dry_run(services, manifest) for manifest in (*build_all_manifests(scenario, seed), *changed)),
     )
-    return (*problems, *filter(None, results))
+    return (*problems, *dict.fromkeys(filter(None, results)))
 
 
 async def _describe_masked_values(services: Services, scenario: Scenario) -> str:
@@ -101,7 +103,8 @@ def find_unsupported_expectations(scenario: Scenario, cache: Cache | None = None
     has_load = scenario.spec.load is not None
     errors = expectations.find_expectation_errors(expect, kinds, parts, has_load=has_load)
     errors += find_client_errors(scenario.spec, _get_spec_under_load(scenario, cache))
-    errors += find_period_errors(expect, len(scenario.spec.timeline))
+    phases = [change.name for change in scenario.spec.changes if change.name]
+    errors += find_period_errors(expect, len(scenario.spec.timeline), phases)
     return [*errors, *find_steady_state_errors(scenario.spec, of_requests=loads_a_service(scenario, cache))]
 
 

@@ -271,6 +271,13 @@ class ChangeSystem:
 
 
 @dataclass(frozen=True)
+class ChangeLoad:
+    """Applies the load's next change. `changed` is the number that it has carried out already."""
+
+    changed: int
+
+
+@dataclass(frozen=True)
 class HealFault:
     """Ends a fault before its time."""
 
@@ -322,6 +329,7 @@ Action: TypeAlias = (
     | CreateFault
     | CheckRecovery
     | ChangeSystem
+    | ChangeLoad
     | HealFault
     | FinishLoad
     | CollectHistory

@@ -62,14 +62,22 @@ _BOUNDED_FAULT_CHECKS: Final = {
     name: check.example["atMost"] for name, check in FAULT_CHECKS.items() if check.example
 }
 _OVER_PERIODS: Final = [*_FIGURES, *POD_CHECKS, *_BOUNDED_FAULT_CHECKS]
+_OVER_PHASES: Final = [
+    name
+    for system in SYSTEMS.values()
+    for name, check in system.checks.decided_by(Measure).items()
+    if check.by.ending_s
+]
 
+BUILT_IN_PERIOD: Final = "^(before|fault|change|after|warmUp|settle|timeline[.][0-9]{1,3})$"
+PERIOD_ADVICE: Final = (
+    "write before, fault, change or after; or warmUp, settle or one fault: timeline.0; or the name of one of "
+    "changes"
+)
+PHASE_PATTERN: Final = "[a-z][a-zA-Z0-9-]*"
+MAX_PHASE_LENGTH: Final = 32
 PeriodName = Annotated[
-    str,
-    pattern_field(
-        "^(before|fault|change|after|warmUp|settle|timeline[.][0-9]{1,3})$",
-        "write before, fault, change or after; or warmUp, settle or one fault: timeline.0",
-        16,
-    ),
+    str, pattern_field(f"^({PHASE_PATTERN}|timeline[.][0-9]{{1,3}})$", PERIOD_ADVICE, MAX_PHASE_LENGTH)
 ]
 
 
@@ -160,7 +168,8 @@ class Expectation(Model):
         description=f"The period over which a figure ({', '.join(_OVER_PERIODS)}) is measured: before, "
         "fault (all of them), change (the rollouts of workloads in `changes`), after; "
         "or warmUp, settle, or one fault such as timeline.0, until it heals or "
-        "the next one begins.",
+        "the next one begins; or a phase, by the `name` of the change that begins it. "
+        f"{' and '.join(_OVER_PHASES)} take only a phase, and measure its last seconds.",
     )
     relative_to: PeriodName | None = Field(
         default=None, description="Makes the bounds multiples of the same figure in this other period."
@@ -282,12 +291,18 @@ class Expectation(Model):
         ),
         Rule(
             (
-                "!(has(self.during) || has(self.relativeTo) || "
+                f"!((has(self.during) && !{_cel_is_one_of(_OVER_PHASES)}) || has(self.relativeTo) || "
                 f"(has(self.atLeast) && !(has(self.check) && self.check == '{HIGHEST_RATE}'))) || "
                 f"{_cel_is_one_of(_OVER_PERIODS)}"
             ),
             f"during, relativeTo and atLeast belong to the checks {', '.join(_OVER_PERIODS)}: leave them out "
             "here",
+        ),
+        Rule(
+            f"!has(self.during) || !{_cel_is_one_of(_OVER_PHASES)} || "
+            f"!self.during.matches('{BUILT_IN_PERIOD}')",
+            "this check measures the last seconds of the load or of a phase: leave during out, or write the "
+            "name of one of changes",
         ),
         Rule(
             f"!has(self.endpoint) || {_cel_is_one_of(list(STEADY_CHECKS))}",

@@ -31,6 +31,7 @@ from faultlab_operator.scenario.environment import (
     ApplyLoad,
     ApplySystem,
     BeginPlan,
+    ChangeLoad,
     ChangeSystem,
     CheckRecovery,
     Cleanup,
@@ -47,6 +48,7 @@ from faultlab_operator.scenario.environment import (
     OfferAtMost,
     Progress,
 )
+from faultlab_operator.scenario.load_changes import build_load_patch
 from faultlab_operator.scenario.manifests import (
     build_fault_manifest,
     build_load_manifest,
@@ -214,10 +216,11 @@ class KubernetesEnvironment:
                     self._run.outside_faults.open(name, self._run.secrets.mask(manifest["spec"]))
             case CheckRecovery(index):
                 await self._check_recovery(index)
-            case ChangeSystem(key, changed) if is_plain(key.kind):
-                await self._change_workload(key, changed)
             case ChangeSystem(key, changed):
-                await self._change(key, changed)
+                change = self._change_workload if is_plain(key.kind) else self._change
+                await change(key, changed)
+            case ChangeLoad(changed):
+                await self._change_load(changed)
             case HealFault(name):
                 await self._heal(name)
             case FinishLoad():
@@ -337,6 +340,15 @@ class KubernetesEnvironment:
         obj = self._services.cache.get(*key)
         patch = build_next_patch(self._scenario.spec, ChangeTarget(key.kind, key.name), applied)
         if obj is not None and patch is not None:
+            patch["metadata"]["uid"] = obj["metadata"]["uid"]
+            await self._services.kube.patch(*key, patch)
+
+    async def _change_load(self, applied: int) -> None:
+        """Patches the scenario's LoadTest with the next change after the `applied` ones."""
+        key = Key("LoadTest", self._namespace, get_load_name(self._scenario))
+        obj = self._services.cache.get(*key)
+        if obj is not None and classify_ownership(obj, self._scenario, self._services.cache) == "ours":
+            patch = build_load_patch(self._scenario.spec, applied)
             patch["metadata"]["uid"] = obj["metadata"]["uid"]
             await self._services.kube.patch(*key, patch)
 

@@ -8,7 +8,7 @@ import msgspec
 
 from faultlab.contract.audits import TIMEOUT_VARIABLE
 from faultlab.contract.labels import SCENARIO
-from faultlab.contract.load import FOLLOW_MEMBERS
+from faultlab.contract.load import FOLLOW_MEMBERS, PLANNED_MIXES
 from faultlab.contract.responses import NO_RESPONSE_BODIES
 from faultlab.contract.timeouts import DEFAULT_TIMEOUT_MS, TIMEOUTS
 from faultlab.masking.locustfile import ENDPOINTS, SYSTEM_SECRETS
@@ -22,6 +22,7 @@ from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.base import API_VERSION, Model, Resource
 from faultlab_operator.runs.record import sends_requests
 from faultlab_operator.scenario.hit_by import choose_placeholder, replace_references
+from faultlab_operator.scenario.load_changes import build_load_specs, list_planned_mixes
 from faultlab_operator.scenario.nemesis.plan import DrawnFault, plan_faults
 from faultlab_operator.scenario.nemesis.spec import list_nemesis_faults, outline_steps
 from faultlab_operator.scenario.nemesis.targets import draw_spec
@@ -175,6 +176,8 @@ def build_load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
     annotations = {} if scenario.spec.keeps_response_bodies else {NO_RESPONSE_BODIES: "true"}
     if any(change.is_for_workload and change.spec.replicas is not None for change in scenario.spec.changes):
         annotations[FOLLOW_MEMBERS] = "true"
+    if mixes := list_planned_mixes(scenario.spec):
+        annotations[PLANNED_MIXES] = json.dumps(mixes)
     # A shorter `requestTimeout` changes nothing in the load.
     if timeouts.endpoints_ms or timeouts.request_ms > DEFAULT_TIMEOUT_MS:
         annotations[TIMEOUTS] = msgspec.json.encode(timeouts).decode()
@@ -278,7 +281,10 @@ def build_fault_manifest(
 
 
 def build_all_manifests(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
-    """Returns the manifests of the scenario's systems, its load and the faults that its timeline creates."""
+    """Returns the manifests of the scenario's systems, its load and the faults that its timeline creates.
+
+    The load has one more for each of its changes.
+    """
     faults = [
         build_fault_manifest(scenario, index, format_fault_name(scenario.metadata.name, index), seed)
         for index, entry in enumerate(scenario.spec.timeline)
@@ -286,6 +292,7 @@ def build_all_manifests(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
     ]
     systems = [build_system_manifest(scenario, system) for system in scenario.spec.systems]
     loads = [] if scenario.spec.load is None else [build_load_manifest(scenario, seed)]
+    loads += [{**loads[0], "spec": spec} for spec in build_load_specs(scenario.spec)]
     return [*systems, *loads, *faults]
 
 

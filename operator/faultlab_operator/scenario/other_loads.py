@@ -62,7 +62,7 @@ def describe_interference(scenario: Scenario, cache: Cache) -> str:
     for load in _iter_other_loads(scenario, cache):
         if _is_silent(load) or is_busy(load, scenario, cache):
             continue
-        if cause := _find_cause(scenario, cache, load["spec"]):
+        if cause := _find_cause(scenario, cache, load):
             metadata = load["metadata"]
             return (
                 f"LoadTest {metadata['name']} also loads {load['spec']['system']['name']} and could change "
@@ -80,14 +80,17 @@ def _is_silent(load: Mapping[str, Any]) -> bool:
     return phase in _SILENT_PHASES
 
 
-def _find_cause(scenario: Scenario, cache: Cache, other_spec: Mapping[str, Any]) -> str:
-    """Returns a clause on why the verdict may depend on a load with this spec; empty if it cannot."""
+def _find_cause(scenario: Scenario, cache: Cache, other: Mapping[str, Any]) -> str:
+    """Returns a clause on why the verdict may depend on the other LoadTest; empty if it cannot."""
+    other_spec = other["spec"]
     key = get_loaded_system(scenario)
     load = scenario.spec.load
     assert key is not None
     assert load is not None
     if load.own_code is not None or "locustfile" in other_spec or "client" in other_spec:
         return "a Locust file or a client of your own may use the same data and connections as the other load"
+    if load.keys.prefix == ((other_spec.get("keys") or {}).get("prefix") or other["metadata"]["name"]):
+        return f"both loads may use the keys with the prefix {load.keys.prefix}"
     own = get_own_systems(scenario).get(key)
     spec = own.spec.wire() if own else (cache.get(*key) or {}).get("spec") or {}
     if shared := SYSTEMS[key.kind].clients.shared_by_loads(spec):

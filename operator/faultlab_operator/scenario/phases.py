@@ -31,6 +31,7 @@ from faultlab_operator.scenario.environment import (
     ApplyLoad,
     ApplySystem,
     BeginPlan,
+    ChangeLoad,
     ChangeSystem,
     CheckRecovery,
     Cleanup,
@@ -57,6 +58,7 @@ from faultlab_operator.scenario.load_calibration import (
     lacks_baseline,
     seems_behind,
 )
+from faultlab_operator.scenario.load_changes import count_applied_load_changes, list_load_changes
 from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.scenario.nemesis.plan import DrawnFault, ScriptedFault, get_scripted_ms, plan_faults
 from faultlab_operator.scenario.own_client import get_extra_final_read_s, has_client
@@ -647,7 +649,7 @@ def _get_spacing_wait_s(context: _Context, at_s: float) -> float:
 def _plan_changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[list[Action], str]:
     """Returns the changes that are due, and a description of those still pending.
 
-    Appends the time until each system's next change to `waits`.
+    Appends the time until the next change of each system, and of the load, to `waits`.
     """
     actions: list[Action] = []
     unchanged = ""
@@ -663,6 +665,14 @@ def _plan_changes(context: _Context, elapsed_s: float, waits: list[float]) -> tu
                 waits.append(due_in)
         elif changes and not system.ready:
             unchanged = f"{key.name} did not complete its change: {system.message or 'no status yet'}"
+    applied = count_applied_load_changes(context.spec, context.observed.load.status)
+    if pending := list_load_changes(context.spec)[applied:]:
+        phase, change = pending[0]
+        unchanged = f"the load did not begin the phase {phase} in time"
+        if (due_in := change.at.seconds - elapsed_s) > 0:
+            waits.append(due_in)
+        elif context.observed.load.status is not None:  # A restarted operator does not know how far it is.
+            actions.append(ChangeLoad(applied))
     return actions, unchanged
 
 

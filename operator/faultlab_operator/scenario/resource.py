@@ -10,7 +10,7 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import OUTSIDE_FAULT
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import Repeat
-from faultlab_operator.loads.resource import LoadTestSpec
+from faultlab_operator.loads.resource import LoadTest, LoadTestSpec
 from faultlab_operator.resources.base import (
     AGE,
     API_VERSION,
@@ -25,11 +25,19 @@ from faultlab_operator.resources.base import (
     SystemName,
     Text,
     Time,
+    pattern_field,
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
-from faultlab_operator.runs.scenario_spec import HIGHEST_RATE
+from faultlab_operator.runs.scenario_spec import HIGHEST_RATE, format_phase
 from faultlab_operator.scenario.alternatives.spec import MAX_ALTERNATIVES, Alternative, Invocation
-from faultlab_operator.scenario.expectation import Expectation, build_default_expectations
+from faultlab_operator.scenario.expectation import (
+    BUILT_IN_PERIOD,
+    MAX_PHASE_LENGTH,
+    PERIOD_ADVICE,
+    PHASE_PATTERN,
+    Expectation,
+    build_default_expectations,
+)
 from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.steady.spec import FAILURES, AbortWhen, EndpointTimeout, Failure
 from faultlab_operator.systems import SYSTEMS
@@ -68,7 +76,7 @@ def _list_manifest_kinds() -> Iterable[str]:
 
 def _list_changeable_kinds() -> Iterable[str]:
     """Returns the kinds that a scenario's `changes` may name."""
-    return [*list_system_kinds(), *WORKLOAD_KINDS]
+    return [*list_system_kinds(), *WORKLOAD_KINDS, LoadTest.kind_name]
 
 
 def _list_fault_kinds() -> Iterable[str]:
@@ -250,25 +258,58 @@ class TimelineEntry(Model):
 
 
 class ChangedSystem(Model):
-    """One of the scenario's `systems`."""
+    """One of the scenario's `systems`, or its load."""
 
     kind: Annotated[str, OneOf(_list_changeable_kinds)] = Field(
-        description="One of the lab's systems, or a Deployment or StatefulSet."
+        description="One of the lab's systems, a Deployment or StatefulSet, or LoadTest for the `load`."
     )
-    name: SystemName = Field(description="Its name in `systems`.")
+    name: SystemName | None = Field(
+        default=None,
+        description="Its name in `systems`. The load needs none, and may be called like its system or like "
+        "the scenario.",
+    )
+
+
+ChangeName = Annotated[
+    str,
+    pattern_field(
+        f"^{PHASE_PATTERN}$",
+        "write a lower-case letter, and then letters, digits and -, as in rush-hour",
+        MAX_PHASE_LENGTH,
+    ),
+]
 
 
 class SystemChange(Model):
-    """What somebody does to a system while it runs, as `kubectl scale` or `kubectl patch` do."""
+    """What somebody does to a system or the load while it runs, as `kubectl scale` or `kubectl patch` do."""
 
     at: Duration = Field(description="Counted from the end of the warm-up.")
+    name: ChangeName | None = Field(
+        default=None,
+        description="Names the phase from this change to the next later one, or to the load's end. A check "
+        "chooses it by `during`.",
+    )
     system: ChangedSystem | None = Field(
         default=None, description="One of `systems`; the one under load when left out."
     )
     spec: SystemSpec = Field(
+        default_factory=SystemSpec,
         description="The fields of its spec to change; the rest stays. For a Deployment or StatefulSet only "
-        "`replicas`, and images as in `template: {spec: {containers: [{name: web, image: shop:2}]}}`."
+        "`replicas`, and images as in `template: {spec: {containers: [{name: web, image: shop:2}]}}`. For "
+        "the load only `users`, `arrival`, `mix` and `keys`. Without it, the change only begins a phase.",
     )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            f"!has(self.name) || !self.name.matches('{BUILT_IN_PERIOD}')",
+            "every run has a period of this name: write another name",
+        ),
+    )
+
+    @property
+    def is_for_load(self) -> bool:
+        """Whether it changes the scenario's load, and not a system."""
+        return self.system is not None and self.system.kind == LoadTest.kind_name
 
     @property
     def is_for_workload(self) -> bool:
@@ -336,8 +377,8 @@ class ScenarioSpec(Model):
     )
     changes: Annotated[list[SystemChange], Field(max_length=16)] = Field(
         default_factory=list,
-        description="Changes to running systems' specs, such as their number of nodes, or a workload's "
-        "replicas or image. The run continues once all are rolled out.",
+        description="Changes to running systems' specs, such as their number of nodes, to a workload's "
+        "replicas or image, or to the load. The run continues once all are rolled out.",
     )
     settle: Duration = Field(
         default=Duration("5s"),
@@ -443,11 +484,26 @@ class ScenarioSpec(Model):
             "a scenario is judged by the history of its load: leave load.record out, or write record: true",
         ),
         Rule(
-            "self.changes.all(c, (has(c.system) || has(self.load)) && self.systems.exists(s, "
+            "self.changes.all(c, has(c.system) && c.system.kind == 'LoadTest' ? has(self.load) : "
+            "(has(c.system) ? has(c.system.name) : has(self.load)) && self.systems.exists(s, "
             "s.kind == (has(c.system) ? c.system.kind : self.load.system.kind) && "
             "s.metadata.name == (has(c.system) ? c.system.name : self.load.system.name)))",
             "a change is for a system that the scenario makes itself: write its manifest in systems, and "
-            "system: {kind: KIND, name: NAME} in the change",
+            "system: {kind: KIND, name: NAME} in the change; or for its load: write system: {kind: LoadTest}",
+        ),
+        Rule(
+            "self.changes.all(c, !has(c.name) || "
+            "self.changes.exists_one(o, has(c.name) && has(o.name) && o.name == c.name))",
+            "two changes have the same name: write a different name in each of changes",
+        ),
+        *(
+            Rule(
+                f"!has(self.expect) || self.expect.all(e, !has(e.{field}) || "
+                f"e.{field}.matches('{BUILT_IN_PERIOD}') || "
+                f"self.changes.exists(c, has(e.{field}) && has(c.name) && c.name == e.{field}))",
+                f"{field} in expect names no period and no phase: {PERIOD_ADVICE}",
+            )
+            for field in ("during", "relativeTo")
         ),
         Rule(
             "self.systems.all(s, self.systems.filter(o, o.kind == s.kind && o.metadata.name == "
@@ -521,6 +577,11 @@ class ScenarioSpec(Model):
     def keeps_resource_usage(self) -> bool:
         """Whether the run stores its containers' resource usage. True unless `diagnostics` turns that off."""
         return self.diagnostics is None or self.diagnostics.resource_usage
+
+    @property
+    def changes_by_phase(self) -> dict[str, SystemChange]:
+        """The changes, by the phase that each begins."""
+        return {format_phase(change.name, index): change for index, change in enumerate(self.changes)}
 
     @property
     def changes_workloads(self) -> bool:

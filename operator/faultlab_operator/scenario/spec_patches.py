@@ -25,13 +25,15 @@ class ChangeTarget(NamedTuple):
 def group_changes(spec: ScenarioSpec) -> dict[ChangeTarget, list[SystemChange]]:
     """Groups the spec patches that a scenario schedules by their system, each group ordered by time.
 
-    A patch that names no system belongs to the system under load.
+    A patch that names no system belongs to the system under load. Those of the load itself are left out.
     """
     changes: dict[ChangeTarget, list[SystemChange]] = {}
     for change in sorted(spec.changes, key=lambda change: change.at.ms):
+        if change.is_for_load:
+            continue
         system = change.system or (None if spec.load is None else spec.load.system)
         assert system is not None, "the rules of a Scenario see to it that a change has a system"
-        changes.setdefault(ChangeTarget(system.kind, system.name), []).append(change)
+        changes.setdefault(ChangeTarget(system.kind, system.name or ""), []).append(change)
     return changes
 
 

@@ -115,6 +115,8 @@ class Measure(NamedTuple):
     """Whether the measurement needs a load."""
     is_timed: bool = False
     """Whether the number depends on how fast the members run, so that a busy machine can spoil it."""
+    ending_s: int = 0
+    """Set if the number is about so many seconds before `SystemRun.ending`. `during` can name a phase."""
 
 
 class Wording(NamedTuple):

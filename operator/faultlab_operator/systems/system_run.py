@@ -8,6 +8,19 @@ from faultlab.history.gaps import TimedGap
 from faultlab.history.operations import Operation
 
 
+class Ending(NamedTuple):
+    """The end of the load, or of one of its phases."""
+
+    at_ns: int | None = None
+    """On the history's clock; None for the time of the last write."""
+    phase: str = ""
+
+    @property
+    def phrase(self) -> str:
+        """The time in words."""
+        return f"at the end of {self.phase}" if self.phase else "in the end"
+
+
 class SystemRun(NamedTuple):
     """Everything in a run's record that concerns one system."""
 
@@ -31,3 +44,5 @@ class SystemRun(NamedTuple):
     """The record of each of `faults`, with its kind and its edges."""
     gaps: Sequence[TimedGap] = ()
     """The gaps in the history. The judge allows for them in checks, but not in a report's section."""
+    ending: Ending = Ending()
+    """Where the measures end that are about the last seconds."""

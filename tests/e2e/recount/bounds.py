@@ -11,15 +11,14 @@ from typing import NamedTuple
 
 from . import service
 from .files import Call, Json, Run
-from .rules import Values, figure, format_duration, rule
+from .rules import Values, figure, format_duration, format_time, rule
 
 SECOND, TENTH, MS = 10**9, 10**8, 10**6
 OF_STEADY_STATE = ("before", "fault", "change", "after")
-PERIODS = (*OF_STEADY_STATE, "warmUp", "settle", *(f"timeline.{index}" for index in range(100)))
 WHEN = (
     r" (?:(?:before|during|after) the faults?"
     r"|during (?:the \w+ fault|a later fault|one of the faults|the warm-up|the change)"
-    r"|in the end|under load)(?: at (.+?)(?=, but |[;.]$|[;.] |, | and |$))?"
+    r"|in the end|under load|during [a-z][\w-]*)(?: at (.+?)(?=, but |[;.]$|[;.] |, | and |$))?"
 )
 Window = tuple[int, int]
 
@@ -39,6 +38,16 @@ def _phase(run: Run, name: str) -> Window:
     return changes[at]["timeNs"], changes[at + 1]["timeNs"]
 
 
+def phase_window(run: Run, name: str) -> Window | None:
+    """Returns the time from the change of this name to the next later one; None if no change has the name."""
+    changes = _spec(run).get("changes", ())
+    due = {c.get("name") or f"changes.{i}": service.nanoseconds(c["at"]) for i, c in enumerate(changes)}
+    began = {event["subject"]: event["timeNs"] for event in run.of_type("PhaseBegan")}
+    if name not in began:
+        return None
+    return began[name], min([service.load_end(run), *(began[o] for o in began if due[o] > due[name])])
+
+
 def _of_timeline(run: Run, type_: str, period: str) -> int:
     suffix = f"-fault-{int(period.removeprefix('timeline.')) + 1}"
     return int(next(event["timeNs"] for event in run.of_type(type_) if event["subject"].endswith(suffix)))
@@ -50,13 +59,16 @@ def _load_changes(run: Run) -> list[Json]:
 
 def _of_store(run: Run, check: str, period: str) -> float:
     """Half a second is left out at both ends, which are rounded to tenths."""
-    if period in ("warmUp", "settle"):
+    if phase := phase_window(run, period):
+        start, end = phase
+    elif period in ("warmUp", "settle"):
         start, end = _phase(run, period[0].upper() + period[1:])
     else:
         start, end = _of_timeline(run, "EffectObserved", period), _of_timeline(run, "Healed", period)
     start = max(start, run.calls[0].start)
     stops = (change["timeNs"] for change in _load_changes(run) if change["what"] == "ended")
-    end = min([end, *stops, *(fault.start for fault in run.faults if fault.start > start + SECOND // 2)])
+    onsets = (fault.start for fault in run.faults if fault.start > start + SECOND // 2 and not phase)
+    end = min([end, *stops, *onsets])
     within = range(round(start + SECOND // 2, -8), round(end - SECOND // 2, -8))
     calls = [call for call in run.calls if call.start in within]
     served = [call for call in calls if _is_served(call)]
@@ -100,6 +112,8 @@ def _next_tenth(time_ns: int) -> int:
 
 def _period(run: Run, name: str) -> Period:
     end = service.load_end(run)
+    if phase := phase_window(run, name):
+        return Period([(_next_tenth(phase[0]), phase[1])], phase[1])
     if name in ("before", "warmUp"):
         onset = service.first_disturbance(run)
         lowered = (c["timeNs"] for c in _load_changes(run) if c.get("by") == "lab" and c["timeNs"] < onset)
@@ -206,7 +220,7 @@ def _is_of_store(run: Run, entry: Json) -> bool:
     return _check(entry) not in STEADY or not (is_steady or run.calls[0].invoke["f"] == "request")
 
 
-def _value(check: str, period: str, run: Run) -> float | None:
+def _value(check: str, run: Run, period: str) -> float | None:
     entries = (expectation for expectation in _spec(run)["expect"] if _check(expectation) == check)
     entry = next(
         (
@@ -280,8 +294,13 @@ def _stated(check: str, run: Run, match: re.Match[str]) -> Values:
 
 for _name, (_pattern, _) in {**STEADY, **SAMPLED}.items():
     rule(_pattern + WHEN)(partial(_stated, _name))
-    for _during in PERIODS:
-        figure(f"{_name}.{_during}")(partial(_value, _name, _during))
+    figure(f"{_name}.*")(partial(_value, _name))
+
+
+@rule(r"^At <time> (the phase \S+ began.*|.+ was changed to .+)\.$")
+def phase_began(run: Run, _: re.Match[str]) -> Values:
+    """The numbers are the scenario's own settings, and must be quoted unchanged."""
+    return [(format_time(event["timeNs"]), event["message"]) for event in run.of_type("PhaseBegan")]
 
 
 @rule(r"the service (?:was back(?: to normal)?|looked normal|had not recovered) <time> after the fault ended")

@@ -184,21 +184,24 @@ def takeover(run: Run, _: re.Match[str]) -> Values:
     return takeovers
 
 
-@rule(r"in the end the busiest node still carried <n> times the mean load")
-def imbalance(run: Run, _: re.Match[str]) -> Values:
-    yield (f"{shards.imbalance_after(run):.2f}",)
+@rule(r"(?:in the end|at the end of ([\w-]+)) the busiest node still carried <n> times the mean load")
+def imbalance(run: Run, match: re.Match[str]) -> Values:
+    yield match[1], f"{shards.imbalance_after(run, match[1]):.2f}"
 
 
 @figure("refusedInTheEnd")
-def refused_in_the_end(run: Run) -> float:
-    last = max(call.start for call in run.calls if call.is_write)
+def refused_in_the_end(run: Run, phase: str | None = None) -> float:
+    last = shards.end_of(run, phase)
     answers = [call.completion or {} for call in run.calls if last - 5 * SECOND < call.start <= last]
     return sum(answer.get("error", "").startswith("BUSY") for answer in answers) / len(answers)
 
 
-@rule(r"in the end ([\d.]+%) of operations were refused for lack of capacity")
-def refused(run: Run, _: re.Match[str]) -> Values:
-    yield (percent(refused_in_the_end(run)),)
+figure("refused.*")(refused_in_the_end)
+
+
+@rule(r"(?:in the end|at the end of ([\w-]+)) ([\d.]+%) of operations were refused for lack of capacity")
+def refused(run: Run, match: re.Match[str]) -> Values:
+    yield match[1], percent(refused_in_the_end(run, match[1]))
 
 
 def _by_system(run: Run, type_: str, field: str) -> list[list[Json]]:

@@ -19,7 +19,8 @@ NAME_OR_NUMBER = re.compile(r"[A-Za-z][\w-]*|(\d+)")
 """Digits within a name (`demo-3`, `p99`) are no number."""
 
 _RULES: list[tuple[re.Pattern[str], Recount]] = []
-_FIGURES: dict[str, Callable[[Run], float | None]] = {}
+_Figure = Callable[..., float | None]
+_FIGURES: dict[str, _Figure] = {}
 
 
 def rule(pattern: str) -> Callable[[Recount], Recount]:
@@ -37,10 +38,13 @@ def rule(pattern: str) -> Callable[[Recount], Recount]:
     return register
 
 
-def figure(name: str) -> Callable[[Callable[[Run], float | None]], Callable[[Run], float | None]]:
-    """Registers the function that computes the summary's figure of this name, in the figure's unit."""
+def figure(name: str) -> Callable[[_Figure], _Figure]:
+    """Registers the function that computes the summary's figure of this name, in the figure's unit.
 
-    def register(recount: Callable[[Run], float | None]) -> Callable[[Run], float | None]:
+    The function of a name such as `p99.*` gets the run, and then the period that takes the place of `*`.
+    """
+
+    def register(recount: _Figure) -> _Figure:
         assert name not in _FIGURES, f"{name} is recounted twice"
         _FIGURES[name] = recount
         return recount
@@ -50,9 +54,13 @@ def figure(name: str) -> Callable[[Callable[[Run], float | None]], Callable[[Run
 
 def figure_problems(run: Run, stated: Json) -> list[str]:
     """Returns what is wrong with a figure of a summary. Only the rounding of floats is tolerated."""
-    if stated["name"] not in _FIGURES:
+    check, _, period = stated["name"].partition(".")
+    if stated["name"] in _FIGURES:
+        true = _FIGURES[stated["name"]](run)
+    elif f"{check}.*" in _FIGURES:
+        true = _FIGURES[f"{check}.*"](run, period)
+    else:
         return [f"no rule recounts the figure {stated['name']}"]
-    true = _FIGURES[stated["name"]](run)
     if true is None or not math.isclose(true, stated["value"], rel_tol=1e-6):
         return [f"the figure {stated['name']} is {stated['value']}, but the files give {true}"]
     return []

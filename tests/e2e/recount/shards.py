@@ -10,7 +10,9 @@ from functools import lru_cache
 from statistics import fmean
 from typing import NamedTuple
 
+from . import service
 from .availability import longest_gap
+from .bounds import phase_window
 from .faults import members, reachable
 from .files import Fault, Json, Run
 from .rules import Values, figure, format_duration, format_time, rule, split_names
@@ -119,9 +121,18 @@ def moves(run: Run, _: re.Match[str]) -> Values:
     yield ("once" if count == 1 else f"{count} times",)
 
 
+def end_of(run: Run, phase: str | None = None) -> int:
+    """Returns when the phase ended, or else the load: with its last write, unless it has phases."""
+    if window := phase_window(run, phase or ""):
+        return window[1]
+    if run.of_type("PhaseBegan"):
+        return service.load_end(run)
+    return max(call.start for call in [call for call in run.calls if call.is_write] or run.calls)
+
+
 def _events_during_load(run: Run, *types: str) -> list[Json]:
     """Returns the events up to 100 ms after the last write, since the final reads are not load."""
-    until = max((call.start + 10**8 for call in run.calls if call.is_write), default=float("inf"))
+    until = end_of(run) + 10**8 if any(call.is_write for call in run.calls) else float("inf")
     return [event for event in run.of_type(*types) if event["timeNs"] <= until]
 
 
@@ -153,14 +164,15 @@ def shards_taken_over(run: Run) -> float:
     return len({outage.shard for outage in affected(run) if outage.new})
 
 
-def _under_load(run: Run) -> range:
+def _under_load(run: Run, phase: str | None = None) -> range:
     """Returns the period from a second after the first write until 100 ms after the last."""
     calls = [call for call in run.calls if call.is_write] or run.calls
-    return range(calls[0].start + 10**9, calls[-1].start + 10**8 + 1)
+    first = run.calls[0] if run.of_type("PhaseBegan") else calls[0]
+    return range(first.start + 10**9, end_of(run, phase) + 10**8 + 1)
 
 
-def _samples(run: Run) -> list[Json]:
-    during = _under_load(run)
+def _samples(run: Run, phase: str | None = None) -> list[Json]:
+    during = _under_load(run, phase)
     return [event for event in run.of_type("LoadSeen") if event["timeNs"] in during]
 
 
@@ -180,8 +192,8 @@ def imbalance_before(run: Run) -> float:
 
 
 @figure("imbalanceAfter")
-def imbalance_after(run: Run) -> float:
-    return _imbalance(_samples(run)[-5:])
+def imbalance_after(run: Run, phase: str | None = None) -> float:
+    return _imbalance(_samples(run, phase)[-5:])
 
 
 @rule(r"^The busiest node carried <n> times the mean load at first, and <n> times in the end")

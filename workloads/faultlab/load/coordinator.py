@@ -60,7 +60,7 @@ from faultlab.load.stats import errors
 from faultlab.load.stats.ticks import Tick, TickAggregator, Ticker
 from faultlab.load.steering import Steering
 from faultlab.load.worker import BaseWorker
-from faultlab.load.worker_settings import Share, Stage, WorkerSettings
+from faultlab.load.worker_settings import Share, Stage, Traffic, WorkerSettings
 
 log = logging.getLogger("faultlab.load")
 
@@ -97,10 +97,13 @@ class Coordinator(Generic[WorkerT]):
         self._change_log = ChangeLog(start_ns, time.monotonic_ns)
         self._loop_watch: LoopWatch | None = None
         """Finds the stalls of a load with a Locust file, and the lines that cause them."""
-        self._offer = LoadOffer(config.users, config.arrival, worker_pods=config.worker_pods)
+        self._offer = LoadOffer(
+            config.users, config.arrival, worker_pods=config.worker_pods, mix=config.mix, keys=config.keys
+        )
         """What the lab has asked for. Edits on the page stay out of it, or the operator would undo them."""
         self._edited_rate: float | None = None
         """The rate from Locust's page, until the lab asks for another arrival or cap."""
+        self._traffic: Traffic | None = None
         self._users_wanted = config.users
         self.roster = Roster(config.processes, is_remote=False)
         """A master's workers; empty in any other process."""
@@ -270,6 +273,9 @@ class Coordinator(Generic[WorkerT]):
         config = msgspec.structs.replace(
             self._config, users=wanted.users, arrival=wanted.arrival, worker_pods=wanted.worker_pods
         )
+        config = msgspec.structs.replace(config, mix=wanted.mix, keys=wanted.keys)
+        if config.client is not None and (config.mix, config.keys) != (self._config.mix, self._config.keys):
+            return "your own client cannot change its mix or its keys while it runs"
         return find_config_problem(config)
 
     def apply_offer(self, offer: LoadOffer) -> bool:
@@ -282,6 +288,9 @@ class Coordinator(Generic[WorkerT]):
             return False
         changed = offer.find_changes(self._offer)
         by = "lab" if offer.at_most else "spec"
+        if "phase" in changed:
+            by = "scenario"
+            self._change_log.record("phase", by, f"began the phase {offer.phase}")
         before = self.rate
         self._offer = msgspec.structs.replace(self._offer, **changed)
         if self._offer.begin and self.begun_ns is None:
@@ -289,6 +298,14 @@ class Coordinator(Generic[WorkerT]):
         if changed.keys() & {"arrival", "at_most"}:
             self._edited_rate = None
             self._follow_rate(before, by)
+        if fields := [field for field in ("mix", "keys") if field in changed]:
+            self._change_log.record("traffic", by, f"changed its {' and '.join(fields)}")
+            first = self._config
+            mix = self._offer.mix or first.mix
+            if self._collector:
+                self._collector.mixes.add(mix)
+            self._traffic = Traffic(mix, self._offer.keys or first.keys, first.keys, first.key_prefix)
+            self._publish()
         if "worker_pods" in changed:
             self._runner.expect(changed["worker_pods"] * self._config.workers)
         if "users" in changed and not self._shaped_by:
@@ -647,6 +664,7 @@ class Coordinator(Generic[WorkerT]):
             now_ns=now_ns,
             wall_ns=time.time_ns(),
             start_ns=self._start_ns,
+            traffic=self._traffic,
         )
 
     def _follow(self, settings: WorkerSettings) -> None:

@@ -17,7 +17,7 @@ from faultlab.history.events import Event
 from faultlab.history.operations import READS
 from faultlab.load.distributions import DISTRIBUTIONS, Sequential
 from faultlab.load.weighted_choice import make_chooser
-from faultlab.load.worker_settings import Share
+from faultlab.load.worker_settings import Share, Traffic
 from faultlab.load.workloads import WORKLOADS
 from faultlab.load.workloads.contract import (
     READ,
@@ -57,16 +57,14 @@ class WorkloadMix:
         to that workload, and `mix` has the operations' weights by name. For `numbers_from` see `Keyspace`.
         """
         self._random = random.Random(seed * 1_000_003 + worker)
-        keyspace = Keyspace(
+        keyspace = self._keyspace = Keyspace(
             keys.count,
             worker=worker,
-            prefix=prefix,
-            in_order=keys.in_order,
             value_bytes=keys.value_bytes,
             hot_items=keys.hot_items,
-            number_last=keys.distribution == "sequential",
             numbers_from=numbers_from,
         )
+        keyspace.name_keys(prefix, keys)
         self._workloads: dict[str, Workload] = {name: make(keyspace) for name, make in WORKLOADS.items()}
         # What has no weight is never drawn, so a workload at the table's end leaves old seeds as they were.
         self._workload_by_write: dict[str, Workload] = {}
@@ -83,13 +81,14 @@ class WorkloadMix:
         self.has_unbounded_keys = keys.distribution == "sequential" or transactions is not None
         """Whether only the history knows which keys were written, so that `list_final_reads` is of no use."""
 
-    def change(self, mix: Mix, keys: Keys) -> None:
+    def change(self, traffic: Traffic) -> None:
         """Draws by this mix and distribution from now on.
 
         The keyspace and the workloads stay. So values stay unique, and a key keeps its name and its type.
         """
-        self._weigh(mix)
-        if keys != self._key_settings:
+        self._keyspace.name_keys(traffic.prefix, traffic.first_keys)
+        self._weigh(traffic.mix)
+        if (keys := traffic.keys) != self._key_settings:
             self._key_settings = keys
             self._keys = DISTRIBUTIONS[keys.distribution](keys, self._random, *self._place)
         self.has_unbounded_keys = True

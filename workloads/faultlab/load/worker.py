@@ -24,7 +24,7 @@ from faultlab.load.mixture import WorkloadMix
 from faultlab.load.protocol_check import ProtocolCheck
 from faultlab.load.recorder import HistoryRecorder, history_path
 from faultlab.load.schedule import ArrivalSchedule
-from faultlab.load.worker_settings import Share, WorkerSettings
+from faultlab.load.worker_settings import Share, Traffic, WorkerSettings
 from faultlab.load.workloads.contract import Invocation
 
 if TYPE_CHECKING:  # It needs gevent, which the simulation does without.
@@ -239,6 +239,7 @@ class StoreWorker(BaseWorker):
             prefix=config.key_prefix,
             transactions=config.transactions,
         )
+        self._traffic: Traffic | None = None
         self._clients: list[LoadClient] = []
         """The active clients; a client's index determines its home member."""
         self._finishing = False
@@ -265,6 +266,17 @@ class StoreWorker(BaseWorker):
     def saw_long_fork(self) -> bool:
         """Returns whether two reads of this process's list transactions have shown a long fork."""
         return self._mixture.saw_long_fork
+
+    def follow(self, settings: WorkerSettings) -> None:
+        """Applies the settings, with a new mix and keys."""
+        super().follow(settings)
+        if settings.traffic is not None and settings.traffic != self._traffic:
+            self.change_traffic(settings.traffic)
+
+    def change_traffic(self, traffic: Traffic) -> None:
+        """Draws operations by this mix and these keys from now on."""
+        self._traffic = traffic
+        self._mixture.change(traffic)
 
     def retire(self, client: LoadClient) -> None:
         """Removes the client of a stopped user.

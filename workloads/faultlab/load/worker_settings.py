@@ -8,6 +8,8 @@ from typing import Literal
 
 import msgspec
 
+from faultlab.contract.load import Keys, Mix
+
 Stage = Literal["run", "drain", "finish"]
 
 
@@ -19,6 +21,16 @@ class Share(msgspec.Struct, frozen=True):
     workers: int
     first_key: int = 0
     """A number of the `sequential` distribution beyond those that were taken under earlier shares."""
+
+
+class Traffic(msgspec.Struct, frozen=True):
+    """The mix and the keys of a load that has changed them."""
+
+    mix: Mix
+    keys: Keys
+    first_keys: Keys
+    prefix: str
+    """With `first_keys`, this decides the keys' names. A later pod's configuration may have newer ones."""
 
 
 class WorkerSettings(msgspec.Struct, frozen=True):
@@ -45,3 +57,5 @@ class WorkerSettings(msgspec.Struct, frozen=True):
     """Its wall clock at that time."""
     start_ns: int = 0
     """The history's time zero on its monotonic clock."""
+    traffic: Traffic | None = None
+    """None as long as the mix and the keys have never changed."""

@@ -35,11 +35,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: 'What load is wanted. Users and arrival are followed while it runs, and a standing
-              load also follows
+            description: 'What load is wanted. Users, arrival, mix and keys are followed while it runs,
+              and a standing load also
 
-              workerPods. Other changes restart a standing load, and are refused for one that records
-              a history.'
+              follows workerPods. Other changes restart a standing load, and are refused for one that
+              records a history.'
             properties:
               system:
                 description: A system in the same namespace.
@@ -614,6 +614,13 @@ spec:
                     description: 'For hotspot and moving: how many keys are hot at a time, neighbours
                       in their order. 1 when left out.'
                     format: int64
+                  firstHotKey:
+                    maximum: 100000
+                    minimum: 0
+                    type: integer
+                    description: 'For hotspot and moving: the number of the first hot key. Change it to
+                      move the hot spot. 0 when left out.'
+                    format: int64
                   hotReads:
                     maximum: 1
                     minimum: 0
@@ -652,10 +659,21 @@ spec:
                     description: Name the keys so that they sort in the order of their numbers (k000007-ID,
                       not ID-k7), for stores that keep neighbours together. hotspot, moving and latest
                       always do, and sequential with the number at the end (ID-k000007).
+                  prefix:
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write lower-case letters, digits and -, as in shop
+                      rule: self.matches('^[a-z0-9]([a-z0-9-]*[a-z0-9])?$')
+                    description: The ID in the keys' names, so that you know them beforehand. The load
+                      overwrites keys of these names. A Scenario takes it only for one of the lab's systems
+                      that it creates itself.
                 type: object
                 x-kubernetes-validations:
                 - message: 'there are more hot keys than keys: write hotKeys no greater than count'
                   rule: '!has(self.hotKeys) || self.hotKeys <= self.count'
+                - message: 'keys are numbered from 0: write a firstHotKey less than count'
+                  rule: '!has(self.firstHotKey) || self.firstHotKey < self.count'
                 - message: 'sequential makes a new key with each write, and all are read again in the
                     end: write for how many there is room, from 1000 to 20000, for example count: 20000'
                   rule: self.distribution != 'sequential' || (self.count >= 1000 && self.count <= 20000)
@@ -1121,6 +1139,8 @@ spec:
             - message: 'findLimit chooses the rate, and a locustfile sets its own pace: leave one of them
                 out'
               rule: '!has(self.findLimit) || !has(self.locustfile)'
+            - message: 'a shop refuses the ids of an earlier load''s orders: leave keys.prefix out'
+              rule: '!has(self.keys.prefix) || !has(self.mix) || self.mix.order == 0'
             - message: 'a locustfile sets its own pace, for example by wait_time = constant_throughput(5):
                 leave arrival out'
               rule: '!has(self.locustfile) || (self.arrival.mode == ''closedLoop'')'
@@ -1132,7 +1152,7 @@ spec:
               rule: '!has(self.locustfile) || (self.keys.count == 50 && self.keys.distribution == ''uniform''
                 && !has(self.keys.hotKeys) && !has(self.keys.hotReads) && !has(self.keys.hotWrites) &&
                 !has(self.keys.moveEvery) && !has(self.keys.valueBytes) && !has(self.keys.hotItems) &&
-                !has(self.keys.ordered))'
+                !has(self.keys.ordered) && !has(self.keys.firstHotKey) && !has(self.keys.prefix))'
             - message: 'a locustfile sets its own timeouts, for example by self.client.get(path, timeout=2):
                 leave operationTimeout out'
               rule: '!has(self.locustfile) || (self.operationTimeout == ''1s'')'
@@ -1423,137 +1443,192 @@ spec:
           message: 'this load is over, and does not start again: delete the LoadTest and apply it again'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.system == oldSelf.spec.system'
           message: 'spec.system is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.locustfile) == has(oldSelf.spec.locustfile) && (!has(self.spec.locustfile)
             || self.spec.locustfile == oldSelf.spec.locustfile))'
           message: 'spec.locustfile is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.client) == has(oldSelf.spec.client) && (!has(self.spec.client) || self.spec.client
             == oldSelf.spec.client))'
           message: 'spec.client is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.workload) == has(oldSelf.spec.workload) && (!has(self.spec.workload) || self.spec.workload
             == oldSelf.spec.workload))'
           message: 'spec.workload is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             self.spec.workers == oldSelf.spec.workers'
           message: 'spec.workers is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.workerPods) == has(oldSelf.spec.workerPods) && (!has(self.spec.workerPods)
             || self.spec.workerPods == oldSelf.spec.workerPods))'
           message: 'spec.workerPods is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
-            (has(self.spec.mix) == has(oldSelf.spec.mix) && (!has(self.spec.mix) || self.spec.mix == oldSelf.spec.mix))'
+            (!has(self.spec.client) && !has(self.spec.locustfile) && !has(self.spec.findLimit)) || (has(self.spec.mix)
+            == has(oldSelf.spec.mix) && (!has(self.spec.mix) || self.spec.mix == oldSelf.spec.mix))'
           message: 'spec.mix is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
-            self.spec.keys == oldSelf.spec.keys'
+            (!has(self.spec.client) && !has(self.spec.locustfile) && !has(self.spec.findLimit)) || self.spec.keys
+            == oldSelf.spec.keys'
           message: 'spec.keys is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.keys.prefix) == has(oldSelf.spec.keys.prefix) && (!has(self.spec.keys.prefix)
+            || self.spec.keys.prefix == oldSelf.spec.keys.prefix))'
+          message: 'spec.keys.prefix is fixed once the load has begun: write it as it was, or delete the
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.keys.ordered) == has(oldSelf.spec.keys.ordered) && (!has(self.spec.keys.ordered)
+            || self.spec.keys.ordered == oldSelf.spec.keys.ordered))'
+          message: 'spec.keys.ordered is fixed once the load has begun: write it as it was, or delete
+            the LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.keys.valueBytes) == has(oldSelf.spec.keys.valueBytes) && (!has(self.spec.keys.valueBytes)
+            || self.spec.keys.valueBytes == oldSelf.spec.keys.valueBytes))'
+          message: 'spec.keys.valueBytes is fixed once the load has begun: write it as it was, or delete
+            the LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
+            (has(self.spec.keys.hotItems) == has(oldSelf.spec.keys.hotItems) && (!has(self.spec.keys.hotItems)
+            || self.spec.keys.hotItems == oldSelf.spec.keys.hotItems))'
+          message: 'spec.keys.hotItems is fixed once the load has begun: write it as it was, or delete
+            the LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.transactions) == has(oldSelf.spec.transactions) && (!has(self.spec.transactions)
             || self.spec.transactions == oldSelf.spec.transactions))'
           message: 'spec.transactions is fixed once the load has begun: write it as it was, or delete
-            the LoadTest and apply it again; users and arrival can be changed while it runs'
+            the LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             self.spec.roam == oldSelf.spec.roam'
           message: 'spec.roam is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.fixedMap) == has(oldSelf.spec.fixedMap) && (!has(self.spec.fixedMap) || self.spec.fixedMap
             == oldSelf.spec.fixedMap))'
           message: 'spec.fixedMap is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.convergeFor) == has(oldSelf.spec.convergeFor) && (!has(self.spec.convergeFor)
             || self.spec.convergeFor == oldSelf.spec.convergeFor))'
           message: 'spec.convergeFor is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             self.spec.operationTimeout == oldSelf.spec.operationTimeout'
           message: 'spec.operationTimeout is fixed once the load has begun: write it as it was, or delete
-            the LoadTest and apply it again; users and arrival can be changed while it runs'
+            the LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.reconnectEvery) == has(oldSelf.spec.reconnectEvery) && (!has(self.spec.reconnectEvery)
             || self.spec.reconnectEvery == oldSelf.spec.reconnectEvery))'
           message: 'spec.reconnectEvery is fixed once the load has begun: write it as it was, or delete
-            the LoadTest and apply it again; users and arrival can be changed while it runs'
+            the LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.connectionProbe) == has(oldSelf.spec.connectionProbe) && (!has(self.spec.connectionProbe)
             || self.spec.connectionProbe == oldSelf.spec.connectionProbe))'
           message: 'spec.connectionProbe is fixed once the load has begun: write it as it was, or delete
-            the LoadTest and apply it again; users and arrival can be changed while it runs'
+            the LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             self.spec.retries == oldSelf.spec.retries'
           message: 'spec.retries is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             self.spec.sessions == oldSelf.spec.sessions'
           message: 'spec.sessions is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.clientAuth) == has(oldSelf.spec.clientAuth) && (!has(self.spec.clientAuth)
             || self.spec.clientAuth == oldSelf.spec.clientAuth))'
           message: 'spec.clientAuth is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.record == oldSelf.spec.record'
           message: 'spec.record is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             self.spec.reads == oldSelf.spec.reads'
           message: 'spec.reads is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.seed) == has(oldSelf.spec.seed) && (!has(self.spec.seed) || self.spec.seed
             == oldSelf.spec.seed))'
           message: 'spec.seed is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.shape) == has(oldSelf.spec.shape) && (!has(self.spec.shape) || self.spec.shape
             == oldSelf.spec.shape))'
           message: 'spec.shape is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.stop) == has(oldSelf.spec.stop) && (!has(self.spec.stop) || self.spec.stop
             == oldSelf.spec.stop))'
           message: 'spec.stop is fixed once the load has begun: write it as it was, or delete the LoadTest
-            and apply it again; users and arrival can be changed while it runs'
+            and apply it again; users and arrival can be changed while it runs, and the lab''s own clients
+            also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.findLimit) == has(oldSelf.spec.findLimit) && (!has(self.spec.findLimit) ||
             self.spec.findLimit == oldSelf.spec.findLimit))'
           message: 'spec.findLimit is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.nodeSelector) == has(oldSelf.spec.nodeSelector) && (!has(self.spec.nodeSelector)
             || self.spec.nodeSelector == oldSelf.spec.nodeSelector))'
           message: 'spec.nodeSelector is fixed once the load has begun: write it as it was, or delete
-            the LoadTest and apply it again; users and arrival can be changed while it runs'
+            the LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.tolerations) == has(oldSelf.spec.tolerations) && (!has(self.spec.tolerations)
             || self.spec.tolerations == oldSelf.spec.tolerations))'
           message: 'spec.tolerations is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.affinity) == has(oldSelf.spec.affinity) && (!has(self.spec.affinity) || self.spec.affinity
             == oldSelf.spec.affinity))'
           message: 'spec.affinity is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.topologySpreadConstraints) == has(oldSelf.spec.topologySpreadConstraints) &&
             (!has(self.spec.topologySpreadConstraints) || self.spec.topologySpreadConstraints == oldSelf.spec.topologySpreadConstraints))'
           message: 'spec.topologySpreadConstraints is fixed once the load has begun: write it as it was,
-            or delete the LoadTest and apply it again; users and arrival can be changed while it runs'
+            or delete the LoadTest and apply it again; users and arrival can be changed while it runs,
+            and the lab''s own clients also follow mix and most of keys'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || has(oldSelf.status.restarts) ||
             (has(self.spec.resources) == has(oldSelf.spec.resources) && (!has(self.spec.resources) ||
             self.spec.resources == oldSelf.spec.resources))'
           message: 'spec.resources is fixed once the load has begun: write it as it was, or delete the
-            LoadTest and apply it again; users and arrival can be changed while it runs'
+            LoadTest and apply it again; users and arrival can be changed while it runs, and the lab''s
+            own clients also follow mix and most of keys'
     subresources:
       status: {}
       scale:

@@ -733,6 +733,13 @@ spec:
                         description: 'For hotspot and moving: how many keys are hot at a time, neighbours
                           in their order. 1 when left out.'
                         format: int64
+                      firstHotKey:
+                        maximum: 100000
+                        minimum: 0
+                        type: integer
+                        description: 'For hotspot and moving: the number of the first hot key. Change
+                          it to move the hot spot. 0 when left out.'
+                        format: int64
                       hotReads:
                         maximum: 1
                         minimum: 0
@@ -772,10 +779,21 @@ spec:
                         description: Name the keys so that they sort in the order of their numbers (k000007-ID,
                           not ID-k7), for stores that keep neighbours together. hotspot, moving and latest
                           always do, and sequential with the number at the end (ID-k000007).
+                      prefix:
+                        maxLength: 32
+                        type: string
+                        x-kubernetes-validations:
+                        - message: write lower-case letters, digits and -, as in shop
+                          rule: self.matches('^[a-z0-9]([a-z0-9-]*[a-z0-9])?$')
+                        description: The ID in the keys' names, so that you know them beforehand. The
+                          load overwrites keys of these names. A Scenario takes it only for one of the
+                          lab's systems that it creates itself.
                     type: object
                     x-kubernetes-validations:
                     - message: 'there are more hot keys than keys: write hotKeys no greater than count'
                       rule: '!has(self.hotKeys) || self.hotKeys <= self.count'
+                    - message: 'keys are numbered from 0: write a firstHotKey less than count'
+                      rule: '!has(self.firstHotKey) || self.firstHotKey < self.count'
                     - message: 'sequential makes a new key with each write, and all are read again in
                         the end: write for how many there is room, from 1000 to 20000, for example count:
                         20000'
@@ -1259,6 +1277,8 @@ spec:
                 - message: 'findLimit chooses the rate, and a locustfile sets its own pace: leave one
                     of them out'
                   rule: '!has(self.findLimit) || !has(self.locustfile)'
+                - message: 'a shop refuses the ids of an earlier load''s orders: leave keys.prefix out'
+                  rule: '!has(self.keys.prefix) || !has(self.mix) || self.mix.order == 0'
                 - message: 'a locustfile sets its own pace, for example by wait_time = constant_throughput(5):
                     leave arrival out'
                   rule: '!has(self.locustfile) || (self.arrival.mode == ''closedLoop'')'
@@ -1270,7 +1290,7 @@ spec:
                   rule: '!has(self.locustfile) || (self.keys.count == 50 && self.keys.distribution ==
                     ''uniform'' && !has(self.keys.hotKeys) && !has(self.keys.hotReads) && !has(self.keys.hotWrites)
                     && !has(self.keys.moveEvery) && !has(self.keys.valueBytes) && !has(self.keys.hotItems)
-                    && !has(self.keys.ordered))'
+                    && !has(self.keys.ordered) && !has(self.keys.firstHotKey) && !has(self.keys.prefix))'
                 - message: 'a locustfile sets its own timeouts, for example by self.client.get(path, timeout=2):
                     leave operationTimeout out'
                   rule: '!has(self.locustfile) || (self.operationTimeout == ''1s'')'
@@ -1590,11 +1610,11 @@ spec:
                 format: int64
               changes:
                 default: []
-                description: Changes to running systems' specs, such as their number of nodes, or a workload's
-                  replicas or image. The run continues once all are rolled out.
+                description: Changes to running systems' specs, such as their number of nodes, to a workload's
+                  replicas or image, or to the load. The run continues once all are rolled out.
                 items:
-                  description: What somebody does to a system while it runs, as `kubectl scale` or `kubectl
-                    patch` do.
+                  description: What somebody does to a system or the load while it runs, as `kubectl scale`
+                    or `kubectl patch` do.
                   properties:
                     at:
                       description: Counted from the end of the warm-up.
@@ -1603,11 +1623,20 @@ spec:
                       x-kubernetes-validations:
                       - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                         rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                    name:
+                      maxLength: 32
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a lower-case letter, and then letters, digits and -, as in rush-hour
+                        rule: self.matches('^[a-z][a-zA-Z0-9-]*$')
+                      description: Names the phase from this change to the next later one, or to the load's
+                        end. A check chooses it by `during`.
                     system:
                       description: One of `systems`; the one under load when left out.
                       properties:
                         kind:
-                          description: One of the lab's systems, or a Deployment or StatefulSet.
+                          description: One of the lab's systems, a Deployment or StatefulSet, or LoadTest
+                            for the `load`.
                           enum:
                           - RaftCluster
                           - ExistingSystem
@@ -1621,23 +1650,25 @@ spec:
                           - OrderProcessing
                           - StatefulSet
                           - Deployment
+                          - LoadTest
                           type: string
                         name:
-                          description: Its name in `systems`.
                           maxLength: 52
                           type: string
                           x-kubernetes-validations:
                           - message: 'a system''s name is also its Service''s name: write lowercase letters,
                               digits and ''-'', beginning with a letter, such as demo or demo-2'
                             rule: self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+                          description: Its name in `systems`. The load needs none, and may be called like
+                            its system or like the scenario.
                       required:
                       - kind
-                      - name
                       type: object
                     spec:
                       description: 'The fields of its spec to change; the rest stays. For a Deployment
                         or StatefulSet only `replicas`, and images as in `template: {spec: {containers:
-                        [{name: web, image: shop:2}]}}`.'
+                        [{name: web, image: shop:2}]}}`. For the load only `users`, `arrival`, `mix` and
+                        `keys`. Without it, the change only begins a phase.'
                       properties:
                         replicas:
                           type: integer
@@ -1649,10 +1680,13 @@ spec:
                           description: The read mode, for kinds that have this field.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
+                      default: {}
                   required:
                   - at
-                  - spec
                   type: object
+                  x-kubernetes-validations:
+                  - message: 'every run has a period of this name: write another name'
+                    rule: '!has(self.name) || !self.name.matches(''^(before|fault|change|after|warmUp|settle|timeline[.][0-9]{1,3})$'')'
                 maxItems: 16
                 type: array
               settle:
@@ -1877,24 +1911,26 @@ spec:
                       type: string
                       description: The lower bound of a figure or of highestRate, written like atMost.
                     during:
-                      maxLength: 16
+                      maxLength: 32
                       type: string
                       x-kubernetes-validations:
                       - message: 'write before, fault, change or after; or warmUp, settle or one fault:
-                          timeline.0'
-                        rule: self.matches('^(before|fault|change|after|warmUp|settle|timeline[.][0-9]{1,3})$')
+                          timeline.0; or the name of one of changes'
+                        rule: self.matches('^([a-z][a-zA-Z0-9-]*|timeline[.][0-9]{1,3})$')
                       description: 'The period over which a figure (throughput, latencyMs, errorRate,
                         followerLag, voters, bytesPerWrite, cpuMsPerWrite, p99, availability, readyEndpoints,
                         restarts, amplification) is measured: before, fault (all of them), change (the
                         rollouts of workloads in `changes`), after; or warmUp, settle, or one fault such
-                        as timeline.0, until it heals or the next one begins.'
+                        as timeline.0, until it heals or the next one begins; or a phase, by the `name`
+                        of the change that begins it. balanced and refused take only a phase, and measure
+                        its last seconds.'
                     relativeTo:
-                      maxLength: 16
+                      maxLength: 32
                       type: string
                       x-kubernetes-validations:
                       - message: 'write before, fault, change or after; or warmUp, settle or one fault:
-                          timeline.0'
-                        rule: self.matches('^(before|fault|change|after|warmUp|settle|timeline[.][0-9]{1,3})$')
+                          timeline.0; or the name of one of changes'
+                        rule: self.matches('^([a-z][a-zA-Z0-9-]*|timeline[.][0-9]{1,3})$')
                       description: Makes the bounds multiples of the same figure in this other period.
                     endpoint:
                       maxLength: 200
@@ -2066,12 +2102,17 @@ spec:
                   - message: 'during, relativeTo and atLeast belong to the checks throughput, latencyMs,
                       errorRate, followerLag, voters, bytesPerWrite, cpuMsPerWrite, p99, availability,
                       readyEndpoints, restarts, amplification: leave them out here'
-                    rule: '!(has(self.during) || has(self.relativeTo) || (has(self.atLeast) && !(has(self.check)
-                      && self.check == ''highestRate''))) || (has(self.check) ? self.check in [''throughput'',
-                      ''latencyMs'', ''errorRate'', ''followerLag'', ''voters'', ''bytesPerWrite'', ''cpuMsPerWrite'',
-                      ''p99'', ''availability'', ''readyEndpoints'', ''restarts'', ''amplification'']
-                      : has(self.anomaly) && self.anomaly in [''errorRateTooHigh'', ''p99TooHigh'', ''throughputTooLow'',
-                      ''availabilityTooLow'', ''amplificationTooHigh''])'
+                    rule: '!((has(self.during) && !(has(self.check) ? self.check in [''balanced'', ''refused'']
+                      : has(self.anomaly) && self.anomaly in [])) || has(self.relativeTo) || (has(self.atLeast)
+                      && !(has(self.check) && self.check == ''highestRate''))) || (has(self.check) ? self.check
+                      in [''throughput'', ''latencyMs'', ''errorRate'', ''followerLag'', ''voters'', ''bytesPerWrite'',
+                      ''cpuMsPerWrite'', ''p99'', ''availability'', ''readyEndpoints'', ''restarts'',
+                      ''amplification''] : has(self.anomaly) && self.anomaly in [''errorRateTooHigh'',
+                      ''p99TooHigh'', ''throughputTooLow'', ''availabilityTooLow'', ''amplificationTooHigh''])'
+                  - message: 'this check measures the last seconds of the load or of a phase: leave during
+                      out, or write the name of one of changes'
+                    rule: '!has(self.during) || !(has(self.check) ? self.check in [''balanced'', ''refused'']
+                      : has(self.anomaly) && self.anomaly in []) || !self.during.matches(''^(before|fault|change|after|warmUp|settle|timeline[.][0-9]{1,3})$'')'
                   - message: 'endpoint belongs to the checks errorRate, p99, latencyMs, throughput, availability,
                       recovered: leave it out here'
                     rule: '!has(self.endpoint) || (has(self.check) ? self.check in [''errorRate'', ''p99'',
@@ -2816,10 +2857,23 @@ spec:
                 record: true'
               rule: '!has(self.load) || !has(self.load.record) || self.load.record'
             - message: 'a change is for a system that the scenario makes itself: write its manifest in
-                systems, and system: {kind: KIND, name: NAME} in the change'
-              rule: 'self.changes.all(c, (has(c.system) || has(self.load)) && self.systems.exists(s, s.kind
+                systems, and system: {kind: KIND, name: NAME} in the change; or for its load: write system:
+                {kind: LoadTest}'
+              rule: 'self.changes.all(c, has(c.system) && c.system.kind == ''LoadTest'' ? has(self.load)
+                : (has(c.system) ? has(c.system.name) : has(self.load)) && self.systems.exists(s, s.kind
                 == (has(c.system) ? c.system.kind : self.load.system.kind) && s.metadata.name == (has(c.system)
                 ? c.system.name : self.load.system.name)))'
+            - message: 'two changes have the same name: write a different name in each of changes'
+              rule: self.changes.all(c, !has(c.name) || self.changes.exists_one(o, has(c.name) && has(o.name)
+                && o.name == c.name))
+            - message: 'during in expect names no period and no phase: write before, fault, change or
+                after; or warmUp, settle or one fault: timeline.0; or the name of one of changes'
+              rule: '!has(self.expect) || self.expect.all(e, !has(e.during) || e.during.matches(''^(before|fault|change|after|warmUp|settle|timeline[.][0-9]{1,3})$'')
+                || self.changes.exists(c, has(e.during) && has(c.name) && c.name == e.during))'
+            - message: 'relativeTo in expect names no period and no phase: write before, fault, change
+                or after; or warmUp, settle or one fault: timeline.0; or the name of one of changes'
+              rule: '!has(self.expect) || self.expect.all(e, !has(e.relativeTo) || e.relativeTo.matches(''^(before|fault|change|after|warmUp|settle|timeline[.][0-9]{1,3})$'')
+                || self.changes.exists(c, has(e.relativeTo) && has(c.name) && c.name == e.relativeTo))'
             - message: 'two systems have the same kind and name: write a different metadata.name in each
                 of systems'
               rule: self.systems.all(s, self.systems.filter(o, o.kind == s.kind && o.metadata.name ==

@@ -13,6 +13,7 @@ from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.figures.catalog import FIGURES, Period, Unmeasurable
 from faultlab_operator.judge.figures.values import FigureValue, get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.phases import get_phase_window
 from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.judge.steady.catalog import PERIODS
 from faultlab_operator.judge.windows import read_load_changes, to_history_ns
@@ -94,9 +95,11 @@ def describe_bounds(entry: ExpectEntry) -> str:
     return " and ".join(f"{prefix} {bound}" for prefix, bound in bounds.items() if bound)
 
 
-def find_period_errors(expect: Sequence[ExpectEntry], fault_count: int) -> Iterator[str]:
-    """Yields a message for each period in `expect` that a timeline of `fault_count` faults lacks."""
-    known = [*PERIODS, *_PHASES, *(f"timeline.{index}" for index in range(fault_count))]
+def find_period_errors(
+    expect: Sequence[ExpectEntry], fault_count: int, phases: Sequence[str] = ()
+) -> Iterator[str]:
+    """Yields a message for each period in `expect` that a run with so many faults and these phases lacks."""
+    known = [*PERIODS, *_PHASES, *(f"timeline.{index}" for index in range(fault_count)), *phases]
     for index, entry in enumerate(expect):
         for period in entry.periods:
             if period not in known:
@@ -108,6 +111,16 @@ def find_period_limits(run: RecordedRun, during: str) -> tuple[int, int]:
 
     Both are rounded to tenths of a second, so that the story gives the exact period.
     """
+    is_phase = during in run.record.scenario_spec.phase_names
+    window = get_phase_window(run, during) if is_phase else _find_window(run, during)
+    start_ns, end_ns = round(window.start_ns + MARGIN_NS, -8), round(window.end_ns - MARGIN_NS, -8)
+    if end_ns - start_ns < NS_PER_S:
+        raise Unmeasurable(f"{during} was too short to measure: let it last 3s or more")
+    return start_ns, end_ns
+
+
+def _find_window(run: RecordedRun, during: str) -> Window:
+    """Returns the warm-up, the settling or a fault, up to the next fault. Raises Unmeasurable."""
     record = run.record
     start, end = _find_wall_times(record, during)
     if (
@@ -120,10 +133,7 @@ def find_period_limits(run: RecordedRun, during: str) -> tuple[int, int]:
     onsets = (to_history_ns(record, fault.onset) for fault in record.faults if fault.onset)
     stops = (change.time_ns for change in read_load_changes(run.history) if change.what == "ended")
     end_ns = min([end_ns, *stops, *(onset for onset in onsets if onset > start_ns + MARGIN_NS)])
-    start_ns, end_ns = round(start_ns + MARGIN_NS, -8), round(end_ns - MARGIN_NS, -8)
-    if end_ns - start_ns < NS_PER_S:
-        raise Unmeasurable(f"{during} was too short to measure: let it last 3s or more")
-    return start_ns, end_ns
+    return Window(start_ns, end_ns)
 
 
 def _find_wall_times(record: RunRecord, during: str) -> tuple[str | None, str | None]:

@@ -84,6 +84,8 @@ class FigureValue(NamedTuple):
         }
         if self.period in phrases:
             return phrases[self.period]
+        if self.period in self.run.scenario_spec.phase_names:
+            return f"during {self.period}"
         if len(faults) == 1:
             return "during the fault"
         position = next(

@@ -132,7 +132,8 @@ class ServiceNarrator:
             for recovery in self._recoveries
         ]
         rollouts = self._describe_rollouts()
-        timeline = order_sentences([*timed, *recoveries, *rollouts])
+        phases = [Sentence(phase.window.start_ns, phase.describe()) for phase in self._steady.timeline.phases]
+        timeline = order_sentences([*phases, *timed, *recoveries, *rollouts])
         if (after := self._tallies.get("after")) is not None:
             timeline.append(
                 f"From {format_history_time(after.period.windows[0].start_ns)} on, "

@@ -13,6 +13,7 @@ from faultlab_operator.judge.availability import Window, merge_overlapping
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.figures.values import get_fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.phases import find_phases, get_phase_window
 from faultlab_operator.judge.rollouts import Rollout, find_rollouts
 from faultlab_operator.judge.steady.catalog import CHANGE, get_recovery_allowance_s
 from faultlab_operator.judge.windows import FaultWindow, find_unconfirmed_start, iter_notes, to_history_ns
@@ -71,9 +72,11 @@ class Timeline:
     def __init__(
         self, run: RecordedRun, faults: Sequence[FaultWindow], changes: Sequence[LoadChange]
     ) -> None:
+        self._run = run
         self._record = record = run.record
         self.faults = faults
         self.rollouts = find_rollouts(run.events)
+        self.phases = find_phases(run)
         self.is_disturbed = bool(record.faults or self.rollouts)
         """Whether the run had a fault or a rollout, and so has more periods than `before`."""
         self.start_ns = self.end_ns = 0
@@ -163,6 +166,9 @@ class Timeline:
             if self._record.scenario_spec.end_when_recovered:
                 due_ns = max(start_ns, min(due_ns, self.end_ns - MIN_HEALTHY_NS))
             return Period.between(_round_up_to_tenth(due_ns), self.end_ns)
+        if name in self._record.scenario_spec.phase_names:
+            phase = get_phase_window(self._run, name)
+            return Period.between(_round_up_to_tenth(phase.start_ns), phase.end_ns)
         suffix = get_fault_suffix(name)
         return self.merge_fault_windows(
             self._clip_at_next_fault(fault.window) for fault in self.faults if fault.name.endswith(suffix)

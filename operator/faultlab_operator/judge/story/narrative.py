@@ -16,6 +16,7 @@ from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window, find_longest_write_gap
 from faultlab_operator.judge.leadership import find_leader_at, find_leadership_periods
 from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.phases import find_phases
 from faultlab_operator.judge.reachability import (
     compute_reachability,
     decides_by_majority,
@@ -95,6 +96,7 @@ def narrate(
     end_ns = compute_totals(run.operations).end_ns
     chapters = list(_build_chapters(run, useful_operations, end_ns))
     rollouts = [Sentence(rollout.start_ns, rollout.describe()) for rollout in find_rollouts(run.events)]
+    phases = [Sentence(phase.window.start_ns, phase.describe()) for phase in find_phases(run)]
     stale = list(describe_stale_reads(run.staleness, run.missing_writes))
     lost, aftermath = _describe_losses(run, useful_operations, losses)
     ending: list[str] = []
@@ -122,7 +124,7 @@ def narrate(
 
     sentences = (
         *describe_existing(record),
-        *_merge_timeline(chapters, sections, rollouts),
+        *_merge_timeline(chapters, sections, [*phases, *rollouts]),
         *stale,
         *lost,
         *aftermath,
@@ -132,10 +134,10 @@ def narrate(
 
 
 def _merge_timeline(
-    chapters: Sequence[_Chapter], sections: Sequence[ReportSection], rollouts: Sequence[Sentence]
+    chapters: Sequence[_Chapter], sections: Sequence[ReportSection], changes: Sequence[Sentence]
 ) -> list[str]:
-    """Returns the distinct dated sentences of the faults, systems and rollouts, in the order of time."""
-    timed = list(rollouts)
+    """Returns the distinct dated sentences of the faults, systems and changes, in the order of time."""
+    timed = list(changes)
     for chapter in chapters:
         timed += chapter.sentences
     for section in sections:

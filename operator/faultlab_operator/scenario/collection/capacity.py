@@ -1,10 +1,15 @@
 """Decides whether a run's history fits into the load pod and the artifact store, and makes room for it."""
 
+from collections.abc import Mapping
+from itertools import pairwise
+from typing import Any
+
 from faultlab_operator.core import Settings
 from faultlab_operator.loads.pod import HISTORY_VOLUME_GIB
 from faultlab_operator.loads.resource import Shape
 from faultlab_operator.runs.limits import BYTES_PER_OPERATION
 from faultlab_operator.runs.store import RunStore
+from faultlab_operator.scenario.load_changes import build_load_specs, list_load_changes
 from faultlab_operator.scenario.phases import get_timeline_ms
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.retention import get_max_history_bytes
@@ -48,19 +53,32 @@ def make_room(store: RunStore, settings: Settings, size: int) -> None:
 def _estimate_operations(spec: ScenarioSpec) -> int:
     """Estimates how many operations the load will send, including the warm-up; 0 without a set rate."""
     load = spec.load
-    if load is None or load.arrival.operations_per_second is None:
+    if load is None:
         return 0
-    rate = load.arrival.operations_per_second
+    rate = load.arrival.operations_per_second or 0
     warm_up_s = spec.warm_up.duration.seconds
     seconds = min(get_timeline_ms(spec) / 1000 + spec.settle.seconds, spec.timeout.seconds)
     if load.stop is not None and load.stop.after is not None:
         seconds = min(seconds, load.stop.after.seconds)
-    operations = rate * _weighted_seconds(load.shape, seconds)
+    starts_s = [0.0, *(min(change.at.seconds, seconds) for _, change in list_load_changes(spec)), seconds]
+    rates = [rate, *map(_read_rate, build_load_specs(spec))]
+    operations = sum(
+        phase_rate * (_weighted_seconds(load.shape, end_s) - _weighted_seconds(load.shape, start_s))
+        for phase_rate, (start_s, end_s) in zip(rates, pairwise(starts_s), strict=True)
+    )
     if load.stop is not None and load.stop.operations is not None:
         operations = min(operations, load.stop.operations)
     if load.stop is not None and (load.stop.error_rate or load.stop.p99):
         operations = 0  # A search for the breaking point is meant to end early.
     return round(rate * warm_up_s + operations)
+
+
+def _read_rate(load: Mapping[str, Any]) -> float:
+    """Returns the rate in a load's spec that has not been validated; 0 if it has none."""
+    match load:
+        case {"arrival": {"operationsPerSecond": int(rate) | float(rate)}}:
+            return rate
+    return 0
 
 
 def _weighted_seconds(shape: Shape | None, seconds: float) -> float:

@@ -18,7 +18,7 @@ from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.story.topology import describe_links
-from faultlab_operator.runs.record import ROLLOUT_COMPLETED, ROLLOUT_STARTED
+from faultlab_operator.runs.record import PHASE_BEGAN, ROLLOUT_COMPLETED, ROLLOUT_STARTED
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.environment import (
     Observation,
@@ -32,6 +32,7 @@ from faultlab_operator.scenario.fault_length import (
     describe_shortfall,
     get_needed_operations,
 )
+from faultlab_operator.scenario.load_changes import format_settings, list_load_changes
 from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.scenario.outside_faults import describe_window
 from faultlab_operator.scenario.raw.changes import describe_change
@@ -64,6 +65,7 @@ def record_step(
         recorder.add("scenario", "PhaseChanged", f"phase {phase.name}", phase.started_at, subject=phase.name)
     _record_reasons(recorder, scenario, before, after, observed.load, now)
     _record_changes(recorder, scenario, observed, now)
+    _record_phases(recorder, scenario, observed, now)
     _record_waiting(recorder, after, observed, now)
     for fault in observed.faults.values():
         if recorder.recorded_faults.get(fault.record.name) is not fault:
@@ -78,6 +80,8 @@ def _record_reasons(
     """Records the load's changes, and those of the step's new reasons that do not repeat one of them."""
     changes = load.status.changes if load.status is not None else ()
     for change in changes:
+        if change.by == "scenario":
+            continue  # Its phase's event says the same.
         facts = LoadAdjustment(change.what, change.by, change.old_rate, change.new_rate, change.lasted_ns)
         recorder.add(
             "load",
@@ -164,11 +168,40 @@ def _record_changes(recorder: Recorder, scenario: Scenario, observed: Observatio
                     message = f"the rollout of the {system.kind} {system.name} is complete"
                     recorder.add_once("scenario", ROLLOUT_COMPLETED, message, now, subject=subject)
                 continue
+            if not change.spec.wire():
+                continue
             patch = json.dumps(change.spec.wire())
             message = f"{system.name} is being changed: {patch}"
             recorder.add_once(
                 "scenario", "SystemChanged", message, now, subject=f"{system.name}, change {number}"
             )
+
+
+def _record_phases(recorder: Recorder, scenario: Scenario, observed: Observation, now: str) -> None:
+    """Adds an event for the start of each phase, if the scenario names a change or changes its load."""
+    spec = scenario.spec
+    if not any(change.name or change.is_for_load for change in spec.changes):
+        return
+    states = {(key.kind, key.name): state for key, state in observed.systems.items()}
+    applied: dict[int, tuple[str, str]] = {}  # What was changed and when, by the change's identity.
+    for system, changes in group_changes(spec).items():
+        state = states.get(system, ObservedSystem())
+        for change in changes[: state.applied_changes]:
+            applied[id(change)] = (system.name, state.changed_at or now)
+    if (status := observed.load.status) is not None:
+        starts = (change.wall_time for change in status.changes if change.what == "phase")
+        cap = status.told and status.told.at_most
+        load = f"the load, limited to {cap:.0f} operations/s on this machine," if cap else "the load"
+        for (_, change), wall_time in zip(list_load_changes(spec), starts, strict=False):
+            applied[id(change)] = (load, wall_time)
+    for phase, change in spec.changes_by_phase.items():
+        if id(change) in applied:
+            subject, wall_time = applied[id(change)]
+            clauses = [f"the phase {phase} began"] if change.name else []
+            if settings := ", ".join(format_settings(change.spec.wire())):
+                clauses.append(f"{subject} was changed to {settings}")
+            message = ": ".join(clauses) or "a phase without a name began"
+            recorder.add_once("scenario", PHASE_BEGAN, message, wall_time, subject=phase)
 
 
 def _is_slow_to_start(progress: Progress, now: str) -> bool:

@@ -30,7 +30,7 @@ def find_change_errors(scenario: Scenario) -> list[str]:
     for index, change in enumerate(scenario.spec.changes):
         if change.system is not None and change.is_for_workload:
             kind = change.system.kind
-            name = change.system.name
+            name = change.system.name or ""
             problems = _check_change(kind, specs.get((kind, name), {}), change.spec.wire())
             errors += [f"changes[{index}]: {problem}" for problem in problems]
     return errors

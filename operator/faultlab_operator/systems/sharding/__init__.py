@@ -7,7 +7,7 @@ from faultlab.contract.facts.sharding import GroupLed
 from faultlab_operator.systems.checks import Check, Invariant, Measure
 from faultlab_operator.systems.contract import Checks, Clients, Display, System, SystemReconciler, Topology
 from faultlab_operator.systems.sharding.checks import check_single_owner
-from faultlab_operator.systems.sharding.heat import measure_balance
+from faultlab_operator.systems.sharding.heat import WINDOW_S, measure_balance
 from faultlab_operator.systems.sharding.moved_keys import measure_keys_moved
 from faultlab_operator.systems.sharding.rejections import measure_refused_share
 from faultlab_operator.systems.sharding.report_section import build_report_section
@@ -50,20 +50,22 @@ CHECKS: Final = (
     Check(
         name="balanced",
         question="Was the load spread evenly in the end?",
-        details="The bound is the busiest node's load divided by the mean, in the load's last seconds.",
+        details="The bound is the busiest node's load divided by the mean, in the last seconds of the load, "
+        "or of the phase that `during` names.",
         measures="the busiest node's load in the last seconds, divided by the mean",
         held="the load was spread evenly in the end",
         violated="one node had far more load than the others",
-        by=Measure(measure_balance, is_timed=True),
+        by=Measure(measure_balance, is_timed=True, ending_s=WINDOW_S),
     ),
     Check(
         name="refused",
         question="Was there capacity for the load in the end?",
-        details="The bound is the share of operations refused in the load's last seconds.",
+        details="The bound is the share of operations refused in the last seconds of the load, or of the "
+        "phase that `during` names.",
         measures="the share of operations that were refused in the last seconds",
         held="there was enough capacity",
         violated="requests were refused for lack of capacity",
-        by=Measure(measure_refused_share, is_timed=True),
+        by=Measure(measure_refused_share, is_timed=True, ending_s=WINDOW_S),
     ),
     Check(
         name="keysMoved",

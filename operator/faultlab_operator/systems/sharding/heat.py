@@ -60,9 +60,14 @@ class LoadDistribution(NamedTuple):
         return max(self.nodes.values()) * len(self.nodes) / total if total else None
 
 
+def find_end_ns(run: SystemRun) -> int | None:
+    """Returns when the load or the chosen phase ended; None if only a write could tell, and there is none."""
+    return run.ending.at_ns or compute_totals(run.operations).last_write_ns
+
+
 def trim_to_load(run: SystemRun) -> SystemRun:
-    """Returns the run without the events after the last write, since the final reads add load."""
-    last = compute_totals(run.operations).last_write_ns
+    """Returns the run without the events after the load's end, since the final reads add load."""
+    last = find_end_ns(run)
     if last is None:
         return run
     until_ns = last + NS_PER_S // 10
@@ -73,8 +78,9 @@ def collect_snapshots(run: SystemRun) -> list[TimedSnapshot]:
     """Returns the load snapshots taken while the load ran, excluding the final reads."""
     if not run.operations:
         return []
-    run_totals = compute_totals(run.operations)
-    first, last = run_totals.first_write_ns, run_totals.last_write_ns
+    # A load in phases may begin with reads alone.
+    first = run.operations[0].start if run.ending.at_ns else compute_totals(run.operations).first_write_ns
+    last = find_end_ns(run)
     if first is None or last is None:
         first, last = run.operations[0].start, run.operations[-1].start
     return [
@@ -125,7 +131,7 @@ def measure_balance(run: SystemRun) -> Measurement:
         f"in the last {WINDOW_S} s {busiest} had {last.nodes[busiest]:.0f} operations/s, and the mean of "
         f"{len(last.nodes)} nodes was {mean:.0f}"
     )
-    clause = f"in the end the busiest node still carried {value:.2f} times the mean load"
+    clause = f"{run.ending.phrase} the busiest node still carried {value:.2f} times the mean load"
     return Measurement(value, explanation, Damage(value, "count", clause))
 
 

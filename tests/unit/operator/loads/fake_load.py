@@ -5,7 +5,7 @@ from typing import Any
 import msgspec
 from aiohttp import web
 
-from faultlab.contract.load import Arrival, LoadChange, LoadOffer, LoadStatus, LoadWindow
+from faultlab.contract.load import Arrival, Keys, LoadChange, LoadOffer, LoadStatus, LoadWindow, Mix
 
 from tests.support.free_ports import free_port
 from tests.support.polling import until
@@ -22,7 +22,8 @@ class FakeLoad:
         self.phase = "running"
         self.ok = 0
         self.finished = 0
-        self.offer = LoadOffer(20, Arrival())
+        self.offer = LoadOffer(20, Arrival(), mix=Mix(50, 0, append=50), keys=Keys())
+        self.refusal = ""
         self.changes: tuple[LoadChange, ...] = ()
         self.due: float | None = None
         self.users = 20
@@ -63,6 +64,8 @@ class FakeLoad:
         return web.Response(body=msgspec.json.encode(status))
 
     async def _offer(self, request: web.Request) -> web.Response:
+        if self.refusal:
+            return web.Response(status=400, text=self.refusal)
         self.offer = msgspec.json.decode(await request.read(), type=LoadOffer)
         return web.Response(status=202)
 

@@ -6,7 +6,8 @@ import msgspec
 import pytest
 
 from faultlab.contract.labels import SCENARIO
-from faultlab.contract.load import Arrival, LoadChange, LoadConfig, LoadOffer
+from faultlab.contract.load import Arrival, LoadChange, LoadConfig
+from faultlab_embedded.store.errors import Invalid
 
 from tests.support.polling import until
 from tests.support.sentences import assert_mentions
@@ -59,7 +60,20 @@ async def test_a_load_follows_the_users_and_the_rate_of_its_spec(lab: Lab, load:
     await started(lab)
     arrival = {"mode": "constantRate", "operationsPerSecond": 50}
     lab.apply("LoadTest", "demo", {**SPEC, "users": 4, "arrival": arrival})
-    await until(lambda: load.offer == LoadOffer(4, Arrival("constantRate", 50)))
+    await until(lambda: (load.offer.users, load.offer.arrival) == (4, Arrival("constantRate", 50)))
+
+
+async def test_a_recorded_load_follows_its_mix_but_cannot_rename_its_keys(lab: Lab, load: FakeLoad) -> None:
+    await started(lab)
+    load.refusal = "mix: faultlab has no order"
+    lab.apply("LoadTest", "demo", {**SPEC, "mix": {"order": 1}})
+    await until(lambda: lab.condition("LoadTest", "demo", "Ready")["reason"] == "ChangeNotApplied")
+    assert load.refusal in lab.condition("LoadTest", "demo", "Ready")["message"]
+    load.refusal = ""
+    lab.apply("LoadTest", "demo", {**SPEC, "mix": {"incr": 7}})
+    await until(lambda: load.offer.mix.incr == 7)
+    with pytest.raises(Invalid, match=r"keys\.prefix"):
+        lab.apply("LoadTest", "demo", {**SPEC, "keys": {"prefix": "shop"}})
 
 
 async def test_a_load_that_does_not_keep_up_says_so(lab: Lab, load: FakeLoad) -> None:

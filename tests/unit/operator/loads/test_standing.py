@@ -156,10 +156,10 @@ async def test_a_limit_that_has_passed_starts_no_pod(lab: Lab, load: FakeLoad, s
 async def test_only_an_edit_that_the_pod_cannot_follow_replaces_it(lab: Lab, load: FakeLoad) -> None:
     await started(lab, STANDING)
     uid = get_pod_uid(lab)
-    lab.apply("LoadTest", "demo", {**STANDING, "users": 4})
+    lab.apply("LoadTest", "demo", {**STANDING, "users": 4, "mix": {"incr": 7}, "keys": {"count": 8}})
     await until(lambda: load.offer.users == 4)
-    assert get_pod_uid(lab) == uid
-    lab.apply("LoadTest", "demo", {**STANDING, "keys": {"count": 9}})
+    assert (get_pod_uid(lab), load.offer.mix.incr, load.offer.keys.count) == (uid, 7, 8)
+    lab.apply("LoadTest", "demo", {**STANDING, "keys": {"count": 9, "valueBytes": 100}})
     await wait_for_successor(lab, uid)
     assert '"count": 9' in lab.get("ConfigMap", "demo-load-config")["data"]["config.json"]
     with pytest.raises(Invalid, match=r"spec\.record"):
@@ -295,3 +295,4 @@ def test_a_new_pod_repeats_no_order_and_a_plain_load_keeps_a_readable_key() -> N
     assert list_prefixes(orders) == ["8f1bf8b9-", "8f1bf8b9r1-"]
     assert list_prefixes(parse_load("ExistingSystem")) == ["8f1bf8b9-", "8f1bf8b9r1-"]
     assert list_prefixes(parse_load("ShardedStore")) == ["demo-", "demo-"]
+    assert list_prefixes(parse_load("ShardedStore", mix={"incr": 1})) == ["demo-", "demo-"]

@@ -11,9 +11,11 @@ from faultlab.history.events import Event
 from faultlab.load.distributions import DISTRIBUTIONS
 from faultlab.load.main import find_config_problem
 from faultlab.load.mixture import WorkloadMix
+from faultlab.load.worker_settings import Traffic
 from faultlab.load.workloads.contract import Invocation
 
 COUNTERS = Mix(read=10, write=0, incr=90)
+HOT = Keys(distribution="hotspot", hot_writes=0.9, first_hot_key=7)
 
 
 def draw(mixture: WorkloadMix, count: int = 300) -> list[Invocation]:
@@ -22,15 +24,21 @@ def draw(mixture: WorkloadMix, count: int = 300) -> list[Invocation]:
 
 def test_the_hot_key_moves_and_keys_keep_the_names_that_they_had_at_the_start() -> None:
     mixture = WorkloadMix(Mix(), Keys(), seed=1, worker=0, prefix="p-")
-    mixture.change(COUNTERS, Keys(distribution="hotspot", hot_writes=0.9, first_hot_key=7))
+    mixture.change(Traffic(COUNTERS, HOT, Keys(), "p-"))
     drawn = draw(mixture)
     assert {operation.f for operation in drawn} == {"read", "incr"}
     assert Counter(operation.key for operation in drawn).most_common(1)[0][0] == "p-c7"
 
 
+def test_a_worker_with_a_newer_configuration_takes_the_names_of_its_master() -> None:
+    mixture = WorkloadMix(COUNTERS, HOT, seed=1, worker=3, prefix="newer-")
+    mixture.change(Traffic(COUNTERS, HOT, Keys(), "p-"))
+    assert Counter(operation.key for operation in draw(mixture)).most_common(1)[0][0] == "p-c7"
+
+
 def test_a_phase_without_writes_reads_the_keys_that_were_written_before() -> None:
     mixture = WorkloadMix(COUNTERS, Keys(), seed=1, worker=0)
-    mixture.change(Mix(read=1, write=0), Keys())
+    mixture.change(Traffic(Mix(read=1, write=0), Keys(), Keys(), ""))
     assert {(operation.f, operation.type) for operation in draw(mixture)} == {("read", "counter")}
 
 
@@ -38,7 +46,7 @@ def test_a_new_mix_does_not_restart_a_sequence_of_keys() -> None:
     keys = Keys(count=1000, distribution="sequential")
     mixture = WorkloadMix(Mix(read=0), keys, seed=1, worker=0)
     draw(mixture, 5)
-    mixture.change(Mix(read=0, write=1), keys)
+    mixture.change(Traffic(Mix(read=0, write=1), keys, keys, ""))
     assert mixture.draw().key == "k000005"
 
 
@@ -50,10 +58,11 @@ def test_values_stay_unique_types_stay_apart_and_the_final_read_covers_every_pha
         weights = {f: generator.choice((0, 5)) for f in ("write", "append", "incr", "txn")}
         return Mix(read=1, **weights), Keys(generator.randint(1, 40), generator.choice(list(DISTRIBUTIONS)))
 
-    mixture = WorkloadMix(*choose_phase(), seed=seed, worker=0, prefix="p-")
+    mix, first_keys = choose_phase()
+    mixture = WorkloadMix(mix, first_keys, seed=seed, worker=0, prefix="p-")
     drawn = draw(mixture)
     for _ in range(5):
-        mixture.change(*choose_phase())
+        mixture.change(Traffic(*choose_phase(), first_keys, "p-"))
         drawn += draw(mixture)
     values = [operation.value for operation in drawn if operation.f in ("write", "append")]
     assert len({value.rstrip(",") for value in values}) == len(values)

@@ -18,7 +18,7 @@ import psutil
 import pytest
 
 from faultlab.checker import check
-from faultlab.contract.load import PROGRESS, TOKEN_DIGEST
+from faultlab.contract.load import PROCESSES_PER_WORKER, PROGRESS, TOKEN_DIGEST
 from faultlab.history.reading import read_events
 
 from tests.support.concurrently import concurrently
@@ -390,3 +390,36 @@ def test_two_loads_with_workers_share_a_machine_and_a_killed_worker_fails_its_ow
         part.write_bytes(part.read_bytes() + b'{"process":1,"ty')
         assert len([json.loads(line) for line in fetch(f"{base}/faultlab/history").splitlines()]) >= 40
         _wait_for(other, "running")
+
+
+@pytest.mark.parametrize("workers", [1, 2])
+def test_every_worker_follows_a_new_mix_and_only_a_phase_counts_as_planned(
+    tmp_path: Path, workers: int, unused_tcp_port: int
+) -> None:
+    def offer(**fields: Any) -> None:
+        fetch(f"{base}/faultlab/offer", "POST", json.dumps(fields).encode())
+
+    def list_writes() -> list[dict[str, Any]]:
+        events = map(json.loads, fetch(f"{base}/faultlab/history").splitlines())
+        return [event for event in events if event["type"] == "invoke" and event["f"] != "read"]
+
+    def count_workers(f: str) -> int:
+        return len({event["process"] // PROCESSES_PER_WORKER for event in list_writes() if event["f"] == f})
+
+    with serving(_slow_store()) as member:
+        config = _config(tmp_path, [member], workers=workers, mix={"read": 0, "write": 1})
+        with running(config, unused_tcp_port) as base:
+            _wait_for(base, "running", at_least=20)
+            with pytest.raises(urllib.error.HTTPError, match="400"):
+                offer(mix={"order": 1})
+            offer(mix={"read": 0, "write": 0, "incr": 1}, phase="rush")
+            wait_until(lambda: count_workers("incr") == workers, within_s=30)
+            offer(keys={"count": 1}, phase="rush")
+            fetch(f"{base}/faultlab/finish", "POST")
+            changes = _asked_for(_wait_for(base, "finished")["changes"])
+            written = {event["key"] for event in list_writes()}
+            history = [json.loads(line) for line in fetch(f"{base}/faultlab/history").splitlines()]
+    causes = [(change["what"], change["by"]) for change in changes]
+    assert causes == [("phase", "scenario"), ("traffic", "scenario"), ("traffic", "spec")]
+    assert {key[0] for key in written} == set("kc")
+    assert {event["key"] for event in history if (event["type"], event["f"]) == ("ok", "read")} == written

@@ -8,6 +8,7 @@ next draws.
 
 from typing import Any, ClassVar, NamedTuple, Protocol
 
+from faultlab.contract.load import Keys
 from faultlab.history.events import EventType
 from faultlab.history.operations import READS
 
@@ -70,27 +71,26 @@ class Keyspace:
         *,
         worker: int,
         prefix: str = "",
-        in_order: bool = False,
-        number_last: bool = False,
         value_bytes: int = 0,
         hot_items: int | None = None,
         numbers_from: int | None = None,
     ) -> None:
-        """`format_numbered_key` explains `in_order` and `number_last`.
-
-        With `numbers_from`, values are numbers above it.
-        """
+        """With `numbers_from`, values are numbers above it."""
         self.count = count
         """The number of keys of each type, numbered from 0."""
         self.hot_items = hot_items
         """How many of a shop's items are ordered; None for all."""
         self._worker = worker
-        self._prefix = prefix
-        self._in_order = in_order
-        self._number_last = number_last
+        self.name_keys(prefix, Keys())
         self._written = 0
         self._numbers_from = numbers_from
         self._value_bytes = value_bytes
+
+    def name_keys(self, prefix: str, keys: Keys) -> None:
+        """Chooses the form of the keys' names, which `format_numbered_key` explains."""
+        self._prefix = prefix
+        self._in_order = keys.in_order
+        self._number_last = keys.distribution == "sequential"
 
     def key(self, name: str) -> str:
         """Returns the key with this load's prefix, since other loads on the same system have keys of their
@@ -102,7 +102,7 @@ class Keyspace:
         """Returns the name of a numbered key: `PREFIX-k7`.
 
         With `in_order` it is `k000007-PREFIX`. The order of the bytes is then that of the numbers, so a store
-        that divides keys by ranges can be set up before the load has a prefix. With `number_last` it is
+        that divides keys by ranges can be set up before the load has a prefix. For `sequential` it is
         `PREFIX-k000007`, which has the same order and shows which key comes next, as with ids.
         """
         if self._number_last:

@@ -17,6 +17,7 @@ from faultlab_operator.runs.upgrade.events import add_facts
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
+from faultlab_operator.systems.system_run import Ending
 
 from tests.support.sentences import Mentioning, assert_mentions
 
@@ -239,6 +240,8 @@ def test_what_was_refused_counts_in_the_loads_last_seconds() -> None:
     measured = SYSTEM_MEASURES["refused"].by.take(run)
     assert_mentions(measured.damage.clause, "25%", "refused", "capacity")
     assert measured[:2] == (0.25, Mentioning("last 5 s", "1 of 4", "refused"))
+    in_a_phase = SYSTEM_MEASURES["refused"].by.take(run._replace(ending=Ending(9 * S, "rush")))
+    assert (in_a_phase.number, in_a_phase.damage.clause) == (1, Mentioning("rush", "100%"))
 
 
 @pytest.mark.parametrize(
