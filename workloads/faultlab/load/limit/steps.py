@@ -22,6 +22,8 @@ MIN_COMPLETED_SHARE: Final = 0.9
 """A step that completes less of its rate has broken the bound. Operations that hang show nowhere else."""
 LAGS_PER_OPERATION: Final = 2
 """An operation waits for the event loop when it is due, and again when its answer has come."""
+MIN_LAG_SHARE: Final = 0.25
+"""Less lag than this share of the bound is not blamed: just above the limit, any lag explains the excess."""
 TAIL: Final = 0.01
 """The share of the operations that may be slower than the 99th percentile."""
 
@@ -111,7 +113,8 @@ def _find_bottleneck(step: LimitStep, bound: FindLimit, *, has_errors: bool, has
     # A slow error may be a timeout that the lag caused. A fast one is a refusal.
     if has_errors and service_ms <= bound.p99_ms:
         return "system"
-    if lag_ms >= bound.p99_ms:
+    explains_excess = not has_errors and 0 < (step.p99_ms or 0.0) - bound.p99_ms <= lag_ms
+    if lag_ms >= bound.p99_ms or (explains_excess and lag_ms >= MIN_LAG_SHARE * bound.p99_ms):
         return "generator"
     if service_ms <= bound.p99_ms and step.users_busy > TAIL and not has_hung:
         return "users"

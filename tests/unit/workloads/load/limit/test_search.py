@@ -170,6 +170,8 @@ def test_rounding_does_not_decide_whether_the_bound_was_kept() -> None:
         ({1: 50}, {"hung": 50}, "system"),
         ({1: 50}, {"missed": 50, "hung": 9}, "system"),
         ({150: 100}, {"lags": {to_bucket(120, BOUND): 100}}, "generator"),
+        ({120: 100}, {"lags": {to_bucket(20, BOUND): 100}}, "generator"),
+        ({104: 100}, {"lags": {to_bucket(5, BOUND): 100}}, "system"),
         ({900: 100}, {"lags": {to_bucket(120, BOUND): 100}}, "system"),
         ({900: 100}, {"busy_ns": {1: S // 10, 2: S}}, "generator"),
     ],
