@@ -18,7 +18,6 @@ from faultlab_operator.judge.checks.context import CheckContext
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.doubts import (
     ABORTED,
-    HISTORY_GAP,
     IDLE_LINKS,
     IDLE_TARGET,
     ONLY_AT_START,
@@ -38,7 +37,7 @@ from faultlab_operator.judge.steady.catalog import AUDIT, RECOVERED
 from faultlab_operator.judge.steady.unready import find_unready_doubts
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.traffic import find_idle_target_doubts
-from faultlab_operator.judge.validity import MAX_LINES, find_invalidity_reasons
+from faultlab_operator.judge.validity import find_gap_doubts, find_invalidity_reasons
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.contract import ReportSection
@@ -83,9 +82,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
         checks += audits
     # These doubts come last, because they depend on the checks' results.
     doubts += (*find_power_failure_doubts(record, checks), *find_busy_machine_doubts(checks))
-    if any(check.result == "unknown" for check in checks):
-        gaps = measured.run.recorded_gaps
-        doubts = (*(HISTORY_GAP.make_reason(gap=gap.describe()) for gap in gaps[:MAX_LINES]), *doubts)
+    doubts = (*find_gap_doubts(measured, checks), *doubts)
     return Decision(
         verdict=_choose_verdict(record, checks, doubts),
         checks=tuple(checks),

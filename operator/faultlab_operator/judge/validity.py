@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from faultlab.contract.load import Blocker, LoadChange
-from faultlab.contract.run import FaultRecord, PhaseRecord
+from faultlab.contract.run import CheckRecord, FaultRecord, PhaseRecord
 from faultlab.history.operations import Operation
 from faultlab.history.table import select_active_between
 from faultlab.text import join_names
@@ -76,6 +76,14 @@ def find_invalidity_reasons(measured: Measurements, subject: Subject) -> list[Re
     distinct = {reason.text: reason for reason in reasons}
     # A refusal is two doubts with one text: it also interrupts the run, which audits have to know.
     return [*distinct.values(), *refusals]
+
+
+def find_gap_doubts(measured: Measurements, checks: Sequence[CheckRecord]) -> list[Reason]:
+    """Returns a doubt for each of the history's first gaps, unless every check was decided despite them."""
+    if not any(check.result == "unknown" for check in checks):
+        return []
+    gaps = measured.run.recorded_gaps[:MAX_LINES]
+    return [doubts.HISTORY_GAP.make_reason(gap=gap.describe()) for gap in gaps]
 
 
 def _convert_operator_reasons(measured: Measurements) -> list[Reason]:
