@@ -31,9 +31,11 @@ each member, so that connecting does not count towards latency.
 import time
 from collections.abc import Callable, Collection, Sequence
 from itertools import cycle
-from typing import Any, NamedTuple
+from typing import Any
 
 import hiredis
+import msgspec
+from msgspec.structs import replace
 
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import EventType
@@ -67,7 +69,7 @@ MAX_UNRESOLVABLE_S = 2.0
 STOPPED = "the client was stopped before it had an answer"
 
 
-class OperationResult(NamedTuple):
+class OperationResult(msgspec.Struct, frozen=True, gc=False):
     """How an operation ended, as it goes into the history and into Locust's statistics."""
 
     type: EventType
@@ -109,8 +111,8 @@ class _MemberChannel:
         return reply.value
 
 
-class _AttemptResult(NamedTuple):
-    """The result of sending an operation."""
+class _AttemptResult(msgspec.Struct, frozen=True, gc=False):
+    """The result of sending an operation. Like the others of each operation, it is a Struct for speed."""
 
     type: EventType
     member: PeerAddress
@@ -393,7 +395,7 @@ class LoadClient:
                 return result, attempts
             if code == "MOVED":
                 target = self._parse_redirect(rest)
-            unknown_result = unknown_result._replace(member=member)
+            unknown_result = replace(unknown_result, member=member)
             self._sleep(min(RETRY_PAUSE_S, left_s))
         return unknown_result, attempts
 
@@ -413,7 +415,7 @@ class LoadClient:
         except ClientError as error:
             return _AttemptResult("info", member, error=str(error))
         lost = (result.error or "").partition(" ")[0] in _LOST_SESSIONS
-        return result._replace(type="info") if lost else result
+        return replace(result, type="info") if lost else result
 
     def _list_members_after(self, member: PeerAddress) -> Sequence[PeerAddress]:
         """Returns the members that were not removed, in ring order, starting after `member`."""

@@ -7,6 +7,7 @@ continues under a new number, because the old operation may still be in progress
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable
+from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
@@ -38,6 +39,7 @@ PRUNE_EVERY = 256
 WINDOW_NS = 1_000_000_000
 PACE_NS = 3 * WINDOW_NS
 """The throughput window: one bad second says little about a machine."""
+_AT = attrgetter("at_ns")
 
 
 class Completion(msgspec.Struct, gc=False):
@@ -83,7 +85,8 @@ class HistoryRecorder:
         self.first_completion_ns: int | None = None
         self.past_start_up = 0
         """See `LoadStatus.past_start_up`."""
-        self._completions: deque[Completion] = deque()
+        self._completions: list[Completion] = []
+        """In the order of time."""
         self._writes_offered: deque[int] = deque()
 
     def allocate_process(self) -> int:
@@ -213,12 +216,13 @@ class HistoryRecorder:
             len(done) / seconds,
             round_percentile(latencies, 50),
             round_percentile(latencies, 99),
-            sum(not completion.answered for completion in done) / seconds,
+            sum(1 for completion in done if not completion.answered) / seconds,
         )
 
     def list_completed_between(self, from_ns: int, to_ns: int) -> list[Completion]:
-        """Returns the completions in [from_ns, to_ns), latest first. Kept for PACE_NS."""
-        return [completion for completion in self._list_completed_since(from_ns) if completion.at_ns < to_ns]
+        """Returns the completions in [from_ns, to_ns), in the order of time. Kept for PACE_NS."""
+        completions = self._list_completed_since(from_ns)
+        return completions[: bisect_left(completions, to_ns, key=_AT)]
 
     def window(self) -> LoadWindow:
         """Returns the last second's rates, counts by outcome, and latency percentiles of the successful
@@ -258,18 +262,12 @@ class HistoryRecorder:
             self._file = None
 
     def _list_completed_since(self, from_ns: int) -> list[Completion]:
-        """Returns the retained completions at or after `from_ns`, newest first."""
-        completions: list[Completion] = []
-        for completion in reversed(self._completions):
-            if completion.at_ns < from_ns:
-                break
-            completions.append(completion)
-        return completions
+        """Returns the retained completions at or after `from_ns`, in the order of time."""
+        return self._completions[bisect_left(self._completions, from_ns, key=_AT) :]
 
     def _prune(self, now_ns: int) -> None:
         """Drops the completions older than `PACE_NS`, and the offered writes older than `WINDOW_NS`."""
-        while self._completions and self._completions[0].at_ns < now_ns - PACE_NS:
-            self._completions.popleft()
+        del self._completions[: bisect_left(self._completions, now_ns - PACE_NS, key=_AT)]
         while self._writes_offered and self._writes_offered[0] < now_ns - WINDOW_NS:
             self._writes_offered.popleft()
 

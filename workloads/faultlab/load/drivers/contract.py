@@ -7,6 +7,8 @@ command at most once, and says definitely whether it may have taken effect. It k
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple, Protocol, runtime_checkable
 
+import msgspec
+
 from faultlab.contract.load import LoadConfig, Reads
 from faultlab.contract.member import PeerAddress
 from faultlab.load.login import Login
@@ -43,7 +45,7 @@ class Indefinite(ClientError):
     """The command was sent, at least in part, and no reply came. It may have taken effect, or may yet."""
 
 
-class Reply(NamedTuple):
+class Reply(msgspec.Struct, frozen=True, gc=False):
     """A reply, with the metadata that the protocol provides."""
 
     value: Any

@@ -29,6 +29,7 @@ from itertools import count, cycle
 from typing import TYPE_CHECKING, Any, Final
 
 import hiredis
+from msgspec.structs import replace
 
 from faultlab.contract import sql
 from faultlab.contract.load import ABORTS, LoadConfig, TransactionSettings
@@ -240,7 +241,7 @@ class PostgresConnection:
             if isinstance(reply.value, hiredis.ReplyError):
                 self._transaction = None
                 wire.execute("ROLLBACK", (), deadline)
-                return reply._replace(value=hiredis.ReplyError(str(reply.value).removeprefix("UNKNOWN ")))
+                return replace(reply, value=hiredis.ReplyError(str(reply.value).removeprefix("UNKNOWN ")))
         except Indefinite as error:
             raise NotSent(f"given up before COMMIT: {error}") from error
         return reply

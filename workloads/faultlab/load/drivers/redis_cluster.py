@@ -16,6 +16,7 @@ from functools import lru_cache, partial
 from typing import Any, Final
 
 import hiredis
+from msgspec.structs import replace
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
@@ -118,7 +119,7 @@ class ClusterConnection(redis.RedisConnection):
                 raise NotSent(f"{target.name} did not answer ASKING: {error}") from error
             # A second redirect is not followed from here, or two nodes could pass it back and forth.
             reply = redis.RedisConnection.request(importer, command, _compute_remaining_s(deadline))
-        return reply._replace(answered_by=target)
+        return replace(reply, answered_by=target)
 
 
 def _compute_remaining_s(deadline: float) -> float:

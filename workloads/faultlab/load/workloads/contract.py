@@ -8,6 +8,8 @@ next draws.
 
 from typing import Any, ClassVar, NamedTuple, Protocol
 
+import msgspec
+
 from faultlab.contract.load import Keys
 from faultlab.history.events import EventType
 from faultlab.history.operations import READS
@@ -35,7 +37,7 @@ class Invocation(NamedTuple):
         return self.f in READS
 
 
-class Answer(NamedTuple):
+class Answer(msgspec.Struct, frozen=True, gc=False):
     """The outcome that a reply proves."""
 
     type: EventType
