@@ -63,7 +63,8 @@ def read_client_notes(history: Iterable[Event]) -> ClientNotes:
             misses.append(msgspec.convert(event.value, Miss))
         elif event.process == NEMESIS and event.f == ASSERTION:
             assertions.append((event.time, msgspec.convert(event.value, FailedAssertion)))
-    return ClientNotes(problems, final_reads, misses, assertions)
+    # Each process of a worker pod reports what it missed.
+    return ClientNotes(problems, final_reads, list(dict.fromkeys(misses)), assertions)
 
 
 def select_last_reads(operations: Sequence[Operation], final_reads: FinalReads) -> list[Operation]:
