@@ -88,6 +88,17 @@ def test_a_standing_store_is_broken_twice_and_a_mitigator_is_switched_on(reader:
         reader.shell(f"kubectl delete --ignore-not-found -f {','.join(files)}")
 
 
+def test_a_load_runs_in_many_pods_and_is_scaled(reader: Reader) -> None:
+    assert "PASS" in reader.type("faultlab run raft-distributed-load")
+    try:
+        reader.type("kubectl apply -f examples/distributed-load.yaml")
+        reader.type("kubectl scale loadtest wide --replicas 4")
+        reader.shell("kubectl wait --for=jsonpath={.status.workerPods}=4 loadtest/wide --timeout=3m")
+        assert "WORKERS" in reader.type("kubectl get loadtest wide")
+    finally:
+        reader.shell("kubectl delete --ignore-not-found -f examples/distributed-load.yaml")
+
+
 def test_a_machine_is_stopped_by_hand_and_the_run_is_judged(reader: Reader, tmp_path: Path) -> None:
     (judge,) = (block for block in manual_pages.blocks("ci.md", "yaml") if "OutsideFault" in block)
     (tmp_path / "judge.yaml").write_text(judge)

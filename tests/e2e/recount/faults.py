@@ -20,11 +20,11 @@ def cut(fault: Fault) -> set[tuple[str, str]]:
 
 
 def members(run: Run) -> set[str]:
-    """Whoever reported an event, and the numbered pods at the ends of cut links."""
+    """Whoever reported an event, and the numbered pods at the ends of cut links, except a load's."""
     ends: set[str] = set()
     for fault in run.faults:
         for edge in cut(fault):
-            ends.update(end for end in edge if re.search(r"-\d+$", end))
+            ends.update(end for end in edge if re.search(r"(?<!-load-worker)-\d+$", end))
     return ends | {event["subject"] for event in run.events if event["source"] == "member"}
 
 
