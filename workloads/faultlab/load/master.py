@@ -39,7 +39,10 @@ class LoadMaster(MasterRunner):  # type: ignore[misc]
         self._listener: Any = None
         self._open_starts = 0
         self._users_wanted = 0
+        self._is_exiting = False
         super().__init__(environment, **address)
+        # Listeners of this event run in reverse, so this one comes before Locust's, which calls `quit`.
+        environment.events.quitting.add_listener(self._on_quitting)
 
     @property
     def has_all_workers(self) -> bool:
@@ -70,6 +73,13 @@ class LoadMaster(MasterRunner):  # type: ignore[misc]
         if not (self.roster.is_remote and gevent.getcurrent() is self._listener):
             super().stop(send_stop_to_client)
 
+    def quit(self) -> None:
+        """Only stops the users if a Locust file asks: the workers must stay to finish their histories."""
+        if self._is_exiting or self.environment.web_ui is None:
+            super().quit()
+        else:
+            gevent.spawn(self.stop)
+
     def check_stopped(self) -> None:
         """Ends a stop once no live worker runs users. A load without workers has not stopped."""
         if self.state == STATE_STOPPING and not (self.clients.running or self.clients.spawning):
@@ -94,10 +104,6 @@ class LoadMaster(MasterRunner):  # type: ignore[misc]
         super().handle_message(client_id, msg)
 
     def heartbeat_worker(self) -> None:
-        """Replaces Locust's check of heartbeats with one that goes on after a Locust file's `quit`."""
-        gevent.spawn(self._follow_roster).join()
-
-    def _follow_roster(self) -> None:
         """Makes Locust's list of workers follow the roster, forever."""
         while True:
             gevent.sleep(WATCH_INTERVAL_S)
@@ -113,6 +119,9 @@ class LoadMaster(MasterRunner):  # type: ignore[misc]
                     log.warning("lost worker %d in %s", worker.index, worker.pod)
             self.check_stopped()
             self._rebalance()
+
+    def _on_quitting(self, **_: Any) -> None:
+        self._is_exiting = True
 
     def _suspend(self, client_id: str) -> bool:
         """Takes a worker's users away, and returns whether it was among Locust's active workers."""

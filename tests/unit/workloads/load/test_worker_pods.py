@@ -7,6 +7,8 @@ import sys
 import threading
 import time
 from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -221,36 +223,75 @@ class Visitor(HttpUser):
 """
 
 
+@contextmanager
+def _serving_http(folder: Path, code: str) -> Iterator[dict[str, Any]]:
+    """Runs a service that answers with errors, and yields the configuration of a Locust file's load on it."""
+    (file := folder / "locustfile.py").write_text(code)
+    with ThreadingHTTPServer(("127.0.0.1", 0), BaseHTTPRequestHandler) as service:
+        threading.Thread(target=service.serve_forever, daemon=True).start()
+        members = [{"name": "shop", "host": "127.0.0.1", "clientPort": service.server_port}]
+        try:
+            yield _config([], speaks="http", locustfile={"path": str(file)}, arrival={}) | {
+                "members": members
+            }
+        finally:
+            service.shutdown()
+
+
 @pytest.mark.soak
 def test_a_locust_file_is_stopped_started_and_scaled_in_worker_pods(tmp_path: Path) -> None:
     def wait_for_users(*users: int) -> None:
         pods.wait_for(lambda status: tuple(worker["users"] for worker in status["workers"]) == users)
 
-    (file := tmp_path / "locustfile.py").write_text(LOCUSTFILE)
-    with ThreadingHTTPServer(("127.0.0.1", 0), BaseHTTPRequestHandler) as service:
-        threading.Thread(target=service.serve_forever, daemon=True).start()
-        members = [{"name": "shop", "host": "127.0.0.1", "clientPort": service.server_port}]
-        config = _config([], speaks="http", locustfile={"path": str(file)}, arrival={}) | {"members": members}
-        with pods_of(tmp_path, config) as pods:
-            pods.start_master()
-            leaving = pods.start_worker("worker-0")
-            pods.start_worker("worker-1", program=SHIFTED)
-            wait_for_users(6, 6)
-            assert pods.wait_for(lambda status: status["fail"] + status["info"])["setupNs"] < HOUR_NS / 10
-            fetch(f"{pods.base}/stop", "POST")
-            pods.wait_for(lambda status: status["phase"] == "stopped" and not status["users"])
-            assert not json.loads(fetch(f"{pods.base}/swarm", "POST", b"user_count=4001&spawn_rate=9"))[
-                "success"
-            ]
-            pods.post("offer", {"users": 4})
-            wait_for_users(2, 2)
-            leaving.terminate()
-            assert leaving.wait(TIMEOUT_S) == 0
-            wait_for_users(4)
-            pods.post("finish")
-            pods.wait_for(lambda status: status["phase"] == "finished")
-            assert b"key: None" in fetch(f"{pods.base}/stats/requests")
-        service.shutdown()
+    with _serving_http(tmp_path, LOCUSTFILE) as config, pods_of(tmp_path, config) as pods:
+        pods.start_master()
+        leaving = pods.start_worker("worker-0")
+        pods.start_worker("worker-1", program=SHIFTED)
+        wait_for_users(6, 6)
+        assert pods.wait_for(lambda status: status["fail"] + status["info"])["setupNs"] < HOUR_NS / 10
+        fetch(f"{pods.base}/stop", "POST")
+        pods.wait_for(lambda status: status["phase"] == "stopped" and not status["users"])
+        assert not json.loads(fetch(f"{pods.base}/swarm", "POST", b"user_count=4001&spawn_rate=9"))["success"]
+        pods.post("offer", {"users": 4})
+        wait_for_users(2, 2)
+        leaving.terminate()
+        assert leaving.wait(TIMEOUT_S) == 0
+        wait_for_users(4)
+        pods.post("finish")
+        pods.wait_for(lambda status: status["phase"] == "finished")
+        assert b"key: None" in fetch(f"{pods.base}/stats/requests")
+
+
+QUITS = """
+import gevent
+from locust import events
+from locust.runners import MasterRunner
+
+@events.spawning_complete.add_listener
+def quit_on_the_master(**_):
+    if isinstance(RUNNERS[0], MasterRunner):
+        gevent.spawn(RUNNERS[0].quit)
+
+RUNNERS = []
+events.init.add_listener(lambda runner, **_: RUNNERS.append(runner))
+"""
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("worker_pods", [None, 1])
+def test_a_locust_file_that_quits_on_the_master_lets_the_workers_finish(
+    tmp_path: Path, worker_pods: int | None
+) -> None:
+    with (
+        _serving_http(tmp_path, LOCUSTFILE + QUITS) as config,
+        pods_of(tmp_path, config | {"workers": 2, "workerPods": worker_pods}) as pods,
+    ):
+        pods.start_master()
+        if worker_pods:
+            pods.start_worker("worker-0")
+        status = pods.wait_for(lambda status: status["phase"] in ("finished", "failed"))
+        assert (status["phase"], status["ended"]) == ("finished", "at the request of its locustfile")
+        assert b'"gap"' not in fetch(f"{pods.base}/faultlab/history")
 
 
 def _fails_handshake(port: int) -> bool:
