@@ -13,7 +13,7 @@ from tests.support.polling import wait_until
 pytestmark = pytest.mark.e2e
 QUICK = ROOT / "tests" / "e2e" / "scenarios" / "quick.yaml"
 NAME = "quick"
-FILES = {"events.ndjson", "history.ndjson", "report.html", "verdict.json"}
+FILES = {"events.ndjson", "history.ndjson", "report.html", "seconds.csv", "verdict.json"}
 
 
 @NEEDS_A_CORE

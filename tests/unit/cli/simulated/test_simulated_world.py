@@ -113,7 +113,9 @@ def test_a_scenario_passes_with_the_files_of_the_other_worlds(simulated: Path) -
         "memberInvariants": "pass",
     }
     names = {path.name for path in simulated.iterdir()}
-    assert names == {"verdict.json", "report.html", "events.ndjson", "history.ndjson", "run.json"}
+    assert names == {
+        "verdict.json", "report.html", "seconds.csv", "events.ndjson", "history.ndjson", "run.json",
+    }  # fmt: skip
 
 
 @pytest.fixture
