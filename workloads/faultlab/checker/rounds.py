@@ -9,6 +9,7 @@ from typing import Literal, NamedTuple
 from faultlab.checker.models.base import Model, RegisterModel, Search
 from faultlab.checker.models.mixed import MixedModel
 from faultlab.checker.order import count_overlaps, has_ambiguous_times, is_uncertain, rank_by_line_order
+from faultlab.checker.search.chains import chains_have_order
 from faultlab.checker.search.witness import register_has_order
 from faultlab.history.operations import Operation
 
@@ -107,9 +108,12 @@ def _advance_search(
     The scan for phantom reads runs only if a quick first pass finds no order, so valid histories skip it.
     """
     if task.search is None:
+        may_be_register = type(model) in (RegisterModel, MixedModel)
+        if may_be_register and is_uncertain(task.operations) and chains_have_order(task.operations):
+            return True
         task.by_lines = has_ambiguous_times(task.operations)
         strict = rank_by_line_order(task.operations) if task.by_lines else task.operations
-        if type(model) in (RegisterModel, MixedModel) and register_has_order(
+        if may_be_register and register_has_order(
             sorted(strict, key=attrgetter("start")) if task.by_lines else strict
         ):
             return True

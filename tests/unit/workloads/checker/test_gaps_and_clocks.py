@@ -10,12 +10,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from faultlab.checker import check, cli
+from faultlab.checker import MODELS, check, cli
 from faultlab.checker.consistency import CONSISTENCY_MODELS
+from faultlab.checker.order import tighten_uncertain_times
+from faultlab.checker.partition import partition
+from faultlab.checker.search.chains import chains_have_order
 from faultlab.history import Event, pair_events, write_events
 from faultlab.history.table import StoredHistory
 
-from benchmarks.common.synthetic_histories import generate
+from benchmarks.common.synthetic_histories import Workload, generate
 from tests.support.scattered import LOST_POD, make_gap, scatter
 from tests.unit.workloads.checker.test_simulated import WORKLOADS
 
@@ -64,6 +67,15 @@ def test_a_sound_store_is_valid_within_its_clocks_and_unknown_with_a_gap(name: s
     found = check(scatter(events, seed, error_ns, events[len(events) // 2].time), model)
     assert found.result == "unknown"
     assert LOST_POD in found.message
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("share", [1000, 50, 2])
+def test_a_register_needs_no_search_however_uncertain_its_times(share: int, seed: int) -> None:
+    events = generate(Workload(operations=600, processes=30, keys=1, info=0.05), seed)
+    operations = tighten_uncertain_times(pair_events(scatter(events, seed, events[-1].time // share)))
+    [(_, key_operations)] = partition(operations, MODELS["cas-register"])
+    assert chains_have_order(key_operations)
 
 
 def test_these_histories_would_be_invalid_without_their_uncertainty_or_their_gap() -> None:
