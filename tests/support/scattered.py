@@ -5,8 +5,8 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from faultlab.contract.gaps import GAP, Gap
 from faultlab.history.events import Event
+from faultlab.history.gaps import GAP, Gap
 from faultlab.history.operations import NEMESIS
 
 PODS = 3

@@ -10,11 +10,10 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from faultlab.contract.gaps import GAP, Gap
 from faultlab.contract.load import PROCESSES_PER_WORKER
 from faultlab.contract.run import RunEvent
 from faultlab.history.events import Event, HistoryError
-from faultlab.history.gaps import TimedGap, cut_at_gaps, find_gaps
+from faultlab.history.gaps import GAP, Gap, TimedGap, cut_at_gaps, find_gaps
 from faultlab.history.operations import NEMESIS, Operation, pair_events
 from faultlab.history.reading import read_events
 from faultlab.history.table import (

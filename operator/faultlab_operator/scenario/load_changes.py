@@ -32,7 +32,7 @@ def list_load_changes(spec: ScenarioSpec) -> list[tuple[str, SystemChange]]:
 def count_applied_load_changes(spec: ScenarioSpec, status: LoadStatus | None) -> int:
     """Returns how many of the scenario's changes the load has carried out."""
     phases = [phase for phase, _ in list_load_changes(spec)]
-    told = status and status.told and status.told.phase
+    told = status.told.phase if status and status.told else None
     return phases.index(told) + 1 if told in phases else 0
 
 

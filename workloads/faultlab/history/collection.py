@@ -11,9 +11,9 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.gaps import GAP, Gap
 from faultlab.history.clocks import ClockReading, SourceClock
 from faultlab.history.events import Event
+from faultlab.history.gaps import GAP, Gap
 from faultlab.history.merge import Batches, read_batches
 from faultlab.history.operations import NEMESIS
 

@@ -1,7 +1,11 @@
 """Finds a history's gaps, and the part of it that they leave complete.
 
 Up to its first gap a history lacks nothing, so a violation there is proof. After it, any value may come from
-a write that nobody recorded. `faultlab.contract.gaps` defines the event.
+a write that nobody recorded.
+
+A gap is the value of an `info` of the process `nemesis` whose `f` is `GAP`. The event has the time of the
+source's last collected event, and the uncertainty of that time. From then on, the source may have done
+anything that it could generate. Its open operations have no completion.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -9,11 +13,19 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab.contract.gaps import GAP, Gap
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, READS, Operation
 
+GAP: Final = "gap"
 _READ_ONLY: Final = READS - {"dequeue"}
+
+
+class Gap(msgspec.Struct, frozen=True, rename="camel"):
+    """The source whose later events are unknown."""
+
+    pod: str
+    operations: tuple[str, ...] | None = None
+    """Each `f` that the source could generate; None if that is not known."""
 
 
 class TimedGap(NamedTuple):

@@ -15,11 +15,11 @@ import gevent
 import gevent.event
 import msgspec
 
-from faultlab.contract.gaps import Gap
 from faultlab.contract.load import SERVICE_PROTOCOLS, LoadConfig, Mix
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.history.collection import EXCERPT_BYTES, INTERVAL_S, CollectedHistory, Excerpt, build_excerpt
 from faultlab.history.events import Event
+from faultlab.history.gaps import Gap
 from faultlab.history.merge import Batches, encode_batch, merge_batches, read_batches, read_chunks, read_lines
 from faultlab.history.operations import REQUEST
 from faultlab.load.own_client.log import log_path

@@ -9,9 +9,9 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.gaps import Gap
 from faultlab.history.clocks import identify_clock
 from faultlab.history.collection import EXCERPT_BYTES, INTERVAL_S, CollectedHistory, Excerpt
+from faultlab.history.gaps import Gap
 from faultlab.history.limits import MAX_EVENT_BYTES
 from faultlab.history.merge import Batches, encode_batch, merge_batches
 from faultlab_operator.errors import MemberUnreachable, StorageError

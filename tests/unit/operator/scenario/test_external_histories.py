@@ -9,10 +9,10 @@ from typing import Any
 import aiohttp
 import pytest
 
-from faultlab.contract.gaps import GAP
 from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.contract.locks import LockersConfig
 from faultlab.history.events import Event
+from faultlab.history.gaps import GAP
 from faultlab.history.reading import read_events
 from faultlab.systems.locks.clients.process import LockClientsProcess
 from faultlab_operator.common.times import (

@@ -8,11 +8,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from faultlab.contract.gaps import GAP, Gap
 from faultlab.history import clocks, collection, merge
 from faultlab.history.clocks import ClockReading, SourceClock, identify_clock
 from faultlab.history.collection import CollectedHistory, Excerpt, build_excerpt
 from faultlab.history.events import Event
+from faultlab.history.gaps import GAP, Gap
 from faultlab.history.merge import encode_batch, merge_batches, read_lines
 
 from tests.support.platforms import needs_linux

@@ -14,10 +14,10 @@ import redis
 
 from faultlab.checker import check
 from faultlab.contract.connections import CONNECTIONS
-from faultlab.contract.gaps import GAP, Gap
 from faultlab.contract.load import PROCESSES_PER_WORKER
 from faultlab.contract.users import USERS, UsersReport
 from faultlab.history.events import Event
+from faultlab.history.gaps import GAP, Gap
 from faultlab.history.operations import Operation, pair_events
 from faultlab.load.workloads.lists import LIST_LENGTH
 from faultlab_cli.own_client.new import render_starter_files

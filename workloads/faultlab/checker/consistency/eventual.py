@@ -8,9 +8,9 @@ from typing import Any
 from faultlab.checker.consistency.result import Undecided, Violation
 from faultlab.checker.consistency.steps import describe_operation, get_session, list_steps
 from faultlab.checker.values import freeze
-from faultlab.contract.gaps import GAP
 from faultlab.contract.own_client import CLIENT_PROBLEM, FINAL_READS
 from faultlab.history.events import Event
+from faultlab.history.gaps import GAP
 from faultlab.history.operations import Operation
 
 _HEALS = re.compile(r"stop|heal|resume|restart|recover|reset")

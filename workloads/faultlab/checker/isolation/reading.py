@@ -12,10 +12,10 @@ from typing import Any, Literal
 import msgspec
 
 from faultlab.checker.isolation.transactions import Transactions
-from faultlab.contract.gaps import GAP
 from faultlab.history import limits
 from faultlab.history.events import Event, EventType, HistoryError
 from faultlab.history.formats import iter_numbered_lines
+from faultlab.history.gaps import GAP
 from faultlab.history.operations import NEMESIS, Operation, pair_events
 from faultlab.history.source import DECOMPRESSION_ERRORS, open_plain
 

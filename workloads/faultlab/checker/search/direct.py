@@ -21,8 +21,8 @@ from msgspec.structs import replace
 from faultlab.checker.search.witness import accesses_have_order
 from faultlab.checker.search.zones import NO_VALUE, Access
 from faultlab.checker.values import are_equal, freeze
-from faultlab.contract.gaps import GAP
 from faultlab.history.events import Event
+from faultlab.history.gaps import GAP
 from faultlab.history.operations import NEMESIS
 
 

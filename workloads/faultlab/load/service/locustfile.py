@@ -118,7 +118,7 @@ class _ServiceCoordinator(Coordinator[ServiceWorker]):
         return "finishing" if phase == "finished" and not ENDING.is_over else phase
 
 
-coordinator = _ServiceCoordinator(CONFIG, START_NS, _create_worker, LOG)
+coordinator: _ServiceCoordinator = _ServiceCoordinator(CONFIG, START_NS, _create_worker, LOG)
 
 
 @events.init.add_listener
