@@ -206,11 +206,12 @@ class HistoryRecorder:
             return None
         seconds = (now_ns - from_ns) / 1e9
         done = self._list_completed_since(from_ns)
-        latencies = sorted(
+        latencies = [
             completion.latency_ms
             for completion in done
             if completion.outcome == "ok" and not completion.waits_by_design
-        )
+        ]
+        latencies.sort()
         return LoadPace(
             seconds,
             len(done) / seconds,

@@ -2,7 +2,8 @@
 
 Once gevent has patched sockets, each call on a socket creates a timer, makes the system call twice and passes
 through half a dozen functions. That costs a client more than the operation itself. So under gevent a
-connection keeps one watcher and one timer for its whole life.
+connection keeps one watcher and one timer for its whole life. The watcher stays active between replies,
+because each start of it costs a system call.
 
 Deadlines are values of `time.monotonic()`. Sending and receiving raise OSError. They raise TimeoutError once
 the deadline has passed, after which the wire is unusable.
@@ -11,6 +12,8 @@ the deadline has passed, after which the wire is unusable.
 import contextlib
 import socket
 import time
+from collections.abc import Callable
+from functools import partial
 from typing import Any, Final, Protocol
 
 MIN_TIMEOUT_S: Final = 0.001
@@ -63,13 +66,16 @@ class HubWire:
 
     def __init__(self, connected: socket.socket) -> None:
         # Imported late to save start-up time where sockets are not patched.
-        from gevent import get_hub
+        from gevent import get_hub, getcurrent
         from gevent.monkey import get_original
 
         self._hub: Any = get_hub()
         self._socket: socket.socket = get_original("socket", "socket")(fileno=connected.detach())
         self._socket.setblocking(False)
         self._readable: Any = self._hub.loop.io(self._socket.fileno(), 1)
+        self._get_greenlet = getcurrent
+        self._receiver: Any = None
+        """The greenlet that waits for bytes."""
         self._timer: Any = None
         self._timer_fires_at = float("inf")
         """When the timer fires."""
@@ -85,16 +91,22 @@ class HubWire:
             try:
                 sent += self._socket.send(data[sent:] if sent else data)
             except BlockingIOError:
-                self._wait(self._hub.loop.io(self._socket.fileno(), 2), deadline)
+                writable = self._hub.loop.io(self._socket.fileno(), 2)
+                self._wait(partial(self._hub.wait, writable), deadline)
 
     def receive(self, max_bytes: int, deadline: float) -> bytes:
         """Returns the next bytes, or no bytes if the peer has closed. Other greenlets run meanwhile."""
         while True:
-            self._wait(self._readable, deadline)
+            if not self._readable.active:
+                self._readable.start(self._on_readable)
+            self._receiver = self._get_greenlet()
             try:
+                self._wait(self._hub.switch, deadline)
                 return self._socket.recv(max_bytes)
             except BlockingIOError:
                 continue
+            finally:
+                self._receiver = None
 
     def close(self) -> None:
         """Closes the socket, its watcher and the timer. Does nothing the second time."""
@@ -106,12 +118,19 @@ class HubWire:
             self._timer.close()
         self._socket.close()
 
-    def _wait(self, watcher: Any, deadline: float) -> None:
-        """Yields to the hub until the watcher fires. Raises TimeoutError at the deadline."""
+    def _on_readable(self) -> None:
+        """Resumes the greenlet that waits for bytes. Runs in the hub."""
+        if self._receiver is None:
+            self._readable.stop()  # Or it would fire again and again, until somebody receives.
+        else:
+            self._receiver.switch()
+
+    def _wait(self, block: Callable[[], object], deadline: float) -> None:
+        """Calls `block`, which waits for the socket. Raises TimeoutError at the deadline."""
         self._deadline = deadline
         if self._timer is None or deadline < self._timer_fires_at:
             self._set_timer()
-        self._hub.wait(watcher)
+        block()
         self._deadline = float("inf")
         if self._timed_out:
             raise TimeoutError

@@ -66,3 +66,28 @@ def test_a_connection_takes_what_is_large_and_gives_up_what_is_late() -> None:
         assert_mentions(found[name], "no answer", "timeout")
         assert found[f"{name} took"] >= 0.5
     assert_mentions(found["gone"], "closed the connection")
+
+
+EARLY_BYTES = """
+import time
+import gevent, gevent.socket
+from faultlab.load.drivers.wires import wrap_socket
+
+ours, theirs = gevent.socket.socketpair()
+wire = wrap_socket(ours)
+deadline = time.monotonic() + 3600
+theirs.send(b"asked for")
+assert wire.receive(100, deadline) == b"asked for"
+theirs.send(b"early")
+loop = gevent.get_hub().loop
+before = loop.iteration
+gevent.sleep(0.1)
+assert loop.iteration - before < 10, "the loop spins"
+assert wire.receive(100, deadline) == b"early"
+"""
+
+
+@needs_linux
+def test_bytes_that_nobody_waits_for_are_kept_without_keeping_the_loop_busy() -> None:
+    done = subprocess.run([sys.executable, "-c", EARLY_BYTES], capture_output=True, timeout=50, check=False)
+    assert done.returncode == 0, done.stderr.decode()
