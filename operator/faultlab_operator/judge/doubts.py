@@ -52,8 +52,8 @@ HISTORY_GAP: Final = Doubt(
     condition="A pod that recorded operations was lost, and a check is undecided. A violation from before "
     "the gap is still a Fail.",
     template="{gap}, because that pod was lost: {remedy}",
-    remedy="keep faults away from the clients' pods and their nodes, or find out what ended the pod with "
-    "`kubectl get events`, and run it again",
+    remedy="a Pass needs every client's history, so pause a client's pod instead of killing it; if no fault "
+    "hit the pod, `kubectl get events` says what ended it",
     invalidates=False,
 )
 
