@@ -72,8 +72,9 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     verdict = judge(run, run_faultlab_checker, deadline)
     changes = build_replay(directory, verdict).changes
     findings = diagnose(directory, run, verdict)
-    replace_file(directory / REPORT_FILE, render_report(run, verdict, changes, findings).encode())
-    replace_file(directory / SECONDS_FILE, format_seconds(run))
+    seconds = format_seconds(run)
+    replace_file(directory / SECONDS_FILE, seconds)
+    replace_file(directory / REPORT_FILE, render_report(run, verdict, changes, findings, seconds).encode())
     write_lead(directory, findings.lead)
     if (manifest := build_reproduction(run, verdict)) is not None:
         replace_file(directory / REPLAY_FILE, manifest.encode())

@@ -4,6 +4,7 @@ Its style and script are made from the sources of the lab's page (`web/src/repor
 and all tables also work without the script, and on paper.
 """
 
+from base64 import b64encode
 from collections.abc import Sequence
 from importlib import resources
 from itertools import chain
@@ -59,6 +60,9 @@ MAX_BYTES: Final = 1_900_000
 """The size limit of the file, which is sent by mail and kept by CI systems. The replay gets what the rest
 leaves."""
 
+MAX_EMBEDDED_CSV_BYTES: Final = 200_000
+"""About half an hour of `seconds.csv`. The report of a longer run links to the file beside it."""
+
 MAX_MARKS: Final = 40
 """The limit on leader changes that are drawn as lines. In a run with more, the lanes show them."""
 
@@ -74,10 +78,12 @@ def render_report(
     verdict: VerdictDocument,
     changes: Sequence[Change] = (),
     findings: Diagnosis | None = None,
+    seconds: bytes = b"",
 ) -> str:
     """Renders the report.
 
     `changes` are those of the run's `Replay`; without any, or if they do not fit, it has only static charts.
+    `seconds` is the CSV file that it offers.
     """
     buckets = bucket_operations(run.operations, run.missing_writes.values())
     time_axis = build_time_axis(run, buckets)
@@ -100,6 +106,7 @@ def render_report(
         "diagnostics": render_diagnostics(run, findings or Diagnosis(), time_axis, has_passed=has_passed),
         **_draw_load_charts(run, time_axis, buckets),
         "seconds_file": SECONDS_FILE,
+        "seconds_url": seconds and _build_csv_url(seconds),
         "description": description,
         "statistics": list_statistics(verdict),
         "glossary": _build_glossary(run, verdict, description),
@@ -132,6 +139,13 @@ def render_page(template: str, package: str = REPORT_PACKAGE, /, **values: objec
     return str(
         render(template, package, **values, policy=policy, style=_read_built_asset(STYLE), script=script)
     )
+
+
+def _build_csv_url(seconds: bytes) -> str:
+    """Returns a URL that holds the file if it is small enough, so that a report sent by mail has it too."""
+    if len(seconds) > MAX_EMBEDDED_CSV_BYTES:
+        return SECONDS_FILE
+    return f"data:text/csv;base64,{b64encode(seconds).decode()}"
 
 
 def _drop_repeated_outage(figures: Sequence[Figure]) -> list[Figure]:

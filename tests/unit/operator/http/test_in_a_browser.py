@@ -88,7 +88,7 @@ async def test_the_index_says_when_the_lab_is_away(pages: HttpServers, chromium:
 
 
 async def test_a_report_works_under_its_policy_and_reaches_nothing(
-    lab: Lab, pages: HttpServers, chromium: Browser, tmp_path: Path
+    lab: Lab, pages: HttpServers, chromium: Browser
 ) -> None:
     path = lab.keep("run", "one")
     sample().write(path)
@@ -106,9 +106,24 @@ async def test_a_report_works_under_its_policy_and_reaches_nothing(
     assert await chromium.run("window.origin") == "null"
     assert await chromium.run("fetch('/v1/runs').then(() => 'read', () => 'refused')") == "refused"
 
-    for name, address in (("served", ""), ("local", (path / "report.html").as_uri())):
-        if address:
-            await chromium.open(address)
+
+@pytest.mark.parametrize("embedded_bytes", [0, 200_000])
+async def test_a_report_offers_its_csv_from_the_operator_and_as_a_file(
+    lab: Lab,
+    pages: HttpServers,
+    chromium: Browser,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    embedded_bytes: int,
+) -> None:
+    monkeypatch.setattr("faultlab_operator.report.page.MAX_EMBEDDED_CSV_BYTES", embedded_bytes)
+    path = lab.keep("run", "one")
+    await asyncio.to_thread(judge_directory, sample(rate=10).write(path))
+    served = (
+        f"http://127.0.0.1:{pages.port}/v1/runs/one/artifacts/report.html?session={await _get_key(chromium)}"
+    )
+    for name, address in (("served", served), ("local", (path / "report.html").as_uri())):
+        await chromium.open(address)
         await chromium.send("Page.setDownloadBehavior", behavior="allow", downloadPath=str(tmp_path / name))
         await _press(chromium, "seconds.csv")
         await until((tmp_path / name / "seconds.csv").exists)

@@ -1,6 +1,7 @@
 """A run's CSV, with a row for each second."""
 
 import csv
+from base64 import b64encode
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -36,7 +37,7 @@ def test_the_judge_leaves_a_row_for_each_second_with_the_leader_and_the_faults(t
         assert int(row["errors"]) == ends.count("info"), "a cas that found another value is no error"
     assert [row["leader"] for row in rows[1:]] == ["demo-0"] * 9 + ["demo-2"] * 16
     assert [int(row["second"]) for row in rows if row["faults"]] == list(range(10, 20))
-    assert '<a href="seconds.csv">' in (tmp_path / "report.html").read_text()
+    assert b64encode((tmp_path / "seconds.csv").read_bytes()) in (tmp_path / "report.html").read_bytes()
 
 
 def test_latencies_count_from_the_due_time_in_the_second_of_the_reply_and_are_else_empty(
