@@ -33,7 +33,7 @@ from common.arguments import file_argument
 
 WORKER_COUNTS = [2, 20]
 IDLE_RATE = 20
-BUSY_RATE = 5000
+BUSY_RATE = 10_000
 
 Table = dict[str, dict[str, float]]
 """Figures by row and column."""

@@ -21,7 +21,7 @@ from faultlab.contract.load import JOIN_KEY, MASTER_HOST
 
 HOST = "127.0.0.1"
 LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]
-SETTLE_S = 1.5
+SETTLE_S = 1.0
 TIMEOUT_S = 120.0
 
 
@@ -67,7 +67,12 @@ class Load:
         def is_at_work() -> bool:
             return self.read_usage().operations > 0 and len(self.server.client_list()) > self.users
 
-        await_that(is_at_work, "the first operation of each user", TIMEOUT_S, pause_s=0.2)
+        try:
+            await_that(is_at_work, "the first operation of each user", TIMEOUT_S, pause_s=0.2)
+        except BenchmarkError as error:
+            raise BenchmarkError(
+                f"{error}; the master's last words:\n{self.master.read_log_tail()}"
+            ) from error
         time.sleep(SETTLE_S)
         before = self.read_usage()
         time.sleep(seconds)

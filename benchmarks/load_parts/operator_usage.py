@@ -15,7 +15,7 @@ from cpu_time import CHECKOUT, Lab
 from faultlab_cli.lock.process_tree import become_subreaper
 
 RATE = 1500
-LOADED_S = 12
+LOADED_S = 10
 SAMPLE_PERIOD_S = 0.1
 
 

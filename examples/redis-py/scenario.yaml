@@ -16,5 +16,5 @@ spec:
       fault: {kind: NetworkPartition, spec: {topology: {type: isolate, with: {role: leader}}, duration: 5s}}
   expect:
     - {check: leaderChanged}
-    - {check: errorRate, during: fault, atMost: "0.5"}   # a third of the users stay with the old leader
+    - {check: errorRate, during: fault, atMost: "0.6"}   # a third of the users are cut off, and all wait for the election
     - {check: recovered, atMost: 5s}
