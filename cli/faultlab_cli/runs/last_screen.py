@@ -98,7 +98,7 @@ def print_last_screen(
         if verdict.limit and verdict.limit.steps:  # It may be longer than the screen, so it comes before it.
             curve = build_limit_table(verdict.limit)
             rows = [list(map(Text, row)) for row in curve.rows]
-            console.print(build_fitted_table(list(map(Text, curve.heads)), [rows], width))
+            console.print(build_fitted_table(list(map(Text, curve.heads)), [rows], console.width))
         sections = [
             list(_iter_story_paragraphs(verdict)),
             list(_check_paragraphs(verdict, width)),

@@ -7,7 +7,7 @@ from faultlab.contract.limit import Limit, LimitStep
 from faultlab.contract.run import TableRecord
 from faultlab_operator.common.formatting import format_percent, format_quantity
 
-_HEADS: Final = ("offered", "answered", "median", "p99", "errors", "load's CPU", "no free user", "bound")
+_HEADS: Final = ("offered", "answered", "median", "p99", "errors", "load's CPU", "broken by")
 
 
 def describe_limit(limit: Limit) -> str:
@@ -23,17 +23,15 @@ def describe_limit(limit: Limit) -> str:
             return f"{kept}; at {limit.broken_at:,} the system was the limit"
         case "generator":
             return (
-                f"{kept}; at {limit.broken_at:,} the load generator lacked CPU, {unknown}: raise `workers`, "
-                "`workerPods` or the CPU in `resources`"
+                f"{kept}; at {limit.broken_at:,} the load generator lacked CPU, {unknown}: raise workers, "
+                "workerPods or the CPU in resources"
             )
         case "users":
             # By Little's law, this many users suffice for twice the rate if each answer keeps the bound.
             users = ceil(2 * (limit.broken_at or 0) * bound.p99_ms / 1000)
-            return (
-                f"{kept}; at {limit.broken_at:,} all users were busy, {unknown}: raise `users` to {users:,}"
-            )
+            return f"{kept}; at {limit.broken_at:,} all users were busy, {unknown}: raise users to {users:,}"
         case "maxRate":
-            return f"{kept}; the search may offer no more, {unknown}: raise `findLimit.maxRate`"
+            return f"{kept}; the search may offer no more, {unknown}: raise findLimit.maxRate"
         case None:
             return f"{kept} so far; the search has not found the limit"
 
@@ -52,8 +50,7 @@ def _build_row(step: LimitStep) -> tuple[str, ...]:
         _format_ms(step.p99_ms),
         format_percent(step.error_rate),
         format_percent(step.generator_busy),
-        format_percent(step.users_busy),
-        f"broken: {step.broken_by}" if step.broken_by else "kept",
+        step.broken_by or "-",
     )
 
 

@@ -40,7 +40,7 @@ def _broken(run: Run, _: re.Match[str]) -> Values:
     yield (min(rate for rate in rates if rate > (_highest_rate(run) or 0)),)
 
 
-@rule(r"raise `users` to <n>")
+@rule(r"raise users to <n>")
 def _users(run: Run, _: re.Match[str]) -> Values:
     limit = run.record["limit"]
     yield (int(-(-2 * limit["brokenAt"] * limit["bound"]["p99Ms"] // 1000)),)
