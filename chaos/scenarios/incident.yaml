@@ -25,7 +25,8 @@ spec:
         mitigator: {mode: act, allow: [cache, subShard], subShardableKeys: [c000000-shop, c000120-shop]}
   load:
     system: {kind: ShardedStore, name: demo}
-    users: 40
+    # Enough that the hot node refuses its excess. Fewer would all wait in its queue, and send less.
+    users: 64
     arrival: {mode: constantRate, operationsPerSecond: 180}
     mix: {read: 90, write: 10}
     keys: {prefix: shop, count: 200, distribution: hotspot, hotReads: 0.75, hotWrites: 0}
@@ -46,9 +47,9 @@ spec:
   expect:
     - {check: acknowledgedWritesKept}
     # Over the whole phase, with the seconds until the mitigator acts.
-    - {check: errorRate, during: hot-reads, atMost: "0.2"}
-    - {check: errorRate, during: hot-counter, atMost: "0.2"}
-    - {check: errorRate, during: moved, atMost: "0.2"}
+    - {check: errorRate, during: hot-reads, atMost: "0.15"}
+    - {check: errorRate, during: hot-counter, atMost: "0.15"}
+    - {check: errorRate, during: moved, atMost: "0.15"}
     # In the phase's last seconds.
     - {check: refused, during: hot-reads, atMost: "0.05"}
     - {check: refused, during: hot-counter, atMost: "0.05"}

@@ -180,8 +180,8 @@ def _begun_load(api: Any, phase: str) -> dict[str, Any]:
     ("phase", "change", "says"),
     [
         ("Running", {"users": 4, "arrival": {"mode": "constantRate", "operationsPerSecond": 50}}, []),
-        ("Running", {"mix": {"read": 1}}, ["spec.mix", "fixed"]),
-        ("Running", {"keys": {"count": 7}}, ["spec.keys is fixed"]),
+        ("Running", {"mix": {"read": 1}, "keys": {"count": 7}}, []),
+        ("Running", {"keys": {"valueBytes": 7}}, ["spec.keys.valueBytes is fixed"]),
         ("Running", {"seed": 7}, ["spec.seed is fixed"]),
         ("Stopped", {"workers": 2}, ["delete the LoadTest", "apply"]),
         ("Finished", {"users": 4}, ["this load is over"]),
