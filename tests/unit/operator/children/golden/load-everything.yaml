@@ -51,6 +51,7 @@ data:
       "version": "0.6.0",
       "users": 40,
       "workers": 2,
+      "workerPods": null,
       "arrival": {
         "mode": "constantRate",
         "operationsPerSecond": 400.0
@@ -78,7 +79,8 @@ data:
         "moveEveryMs": 10000,
         "ordered": false,
         "valueBytes": 0,
-        "hotItems": null
+        "hotItems": null,
+        "firstHotKey": 0
       },
       "operationTimeoutMs": 1500,
       "retries": false,
@@ -93,6 +95,7 @@ data:
       "reads": "linearizable",
       "shape": null,
       "stop": null,
+      "findLimit": null,
       "heldBack": false,
       "roam": false,
       "readEveryMember": false,
@@ -111,7 +114,8 @@ data:
         "requestMs": 2000.0,
         "endpointsMs": {}
       },
-      "responseBodies": true
+      "responseBodies": true,
+      "plannedMixes": []
     }
 ---
 apiVersion: v1
