@@ -65,10 +65,13 @@ def check_expectations(expect: Sequence[ExpectEntry], findings: CheckContext) ->
             records.append(
                 _apply_expectation(entry, record, is_preventable=get_check_name(entry) in preventable)
             )
+    # A Locust file need not exercise the store's invariants. If it only reads, there is no log to compare.
+    may_be_idle = findings.measured.record.is_request_load and findings.measured.record.has_roles
     for name, invariant in invariants.items():
         # An entry without `of` covers all components.
         expected_parts = {entry.of for entry in expect if get_check_name(entry) == name}
-        if None not in expected_parts and (unlisted := invariant.merge_unlisted(expected_parts)) is not None:
+        unlisted = invariant.merge_unlisted(expected_parts, may_be_idle=may_be_idle)
+        if None not in expected_parts and unlisted is not None:
             records.append(_label_record(unlisted, name, ExpectEntry(check=name)))
     return records
 

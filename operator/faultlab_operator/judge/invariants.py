@@ -75,13 +75,15 @@ class InvariantResult:
         remaining = {scope: record for scope, record in self.by_scope.items() if scope.part not in excluded}
         return _merge_scopes(remaining) if remaining else None
 
-    def merge_unlisted(self, excluded: Collection[str | None]) -> CheckRecord | None:
+    def merge_unlisted(self, excluded: Collection[str | None], *, may_be_idle: bool) -> CheckRecord | None:
         """Returns the result to report for the components that no expectation lists.
 
-        Returns None if there are none, or if nothing could have violated the invariant.
+        Returns None if there are none, or if nothing could have violated the invariant and that is normal:
+        for this invariant, or with `may_be_idle` for this run.
         """
         merged = self.merge_all(excluded)
-        return None if merged is None or (INVARIANTS[self.name].by.idle and not merged.operations) else merged
+        is_optional = may_be_idle or INVARIANTS[self.name].by.idle
+        return None if merged is None or (is_optional and not merged.operations) else merged
 
 
 class JudgedSystem(NamedTuple):

@@ -77,7 +77,7 @@ def _find_entry_error(entry: ExpectEntry, spec: ScenarioSpec, *, of_requests: bo
     periods = set(entry.periods)
     subject = get_declaration(name).subject
     if subject == "service" and not of_requests:
-        return f"{name} is about the requests of a service or a Locust file, and this load is a store's"
+        return f"{name} is about a service or a Locust file, and this is a store under the lab's own clients"
     if subject == "store":
         needs_load = name in CHECKS or name in SYSTEM_MEASURES
         if of_requests and needs_load and (error := _explain_store_check(name, spec)):
