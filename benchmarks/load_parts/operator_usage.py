@@ -5,12 +5,14 @@ import tempfile
 import time
 from bisect import bisect_left
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
 
 import psutil
 from cpu_time import CHECKOUT, Lab
+from side_by_side.processes import BenchmarkError
 
 from faultlab_cli.lock.process_tree import become_subreaper
 
@@ -87,11 +89,11 @@ def _build_scenario(pods: int) -> dict[str, object]:
 
 def _find_operator() -> psutil.Process:
     """Returns the operator of the world that this process has started."""
-    return next(
-        process
-        for process in psutil.Process().children(recursive=True)
-        if any(word.endswith("/faultlab-operator") for word in process.cmdline()[:2])
-    )
+    for process in psutil.Process().children(recursive=True):
+        with suppress(psutil.Error):  # Some have ended.
+            if any(word.endswith("/faultlab-operator") for word in process.cmdline()[:2]):
+                return process
+    raise BenchmarkError("the embedded world has no process faultlab-operator")
 
 
 def _read_sample(operator: psutil.Process) -> Sample:
