@@ -1,7 +1,6 @@
 # An incident in three phases: a key that everybody reads, a counter that everybody increments, and then another counter.
 #
 #   faultlab run incident
-#   faultlab run incident --set systems.0.spec.mitigator.mode=off --compare last
 #   faultlab run incident --alternatives
 apiVersion: faultlab.dev/v1alpha1
 kind: Scenario
