@@ -6,13 +6,12 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli.bundled.library import read_library
-
 from tests.e2e.clusters import API
 from tests.e2e.lab import Lab
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(600)]
+WITH_REDIS = Path(__file__).parents[2] / "chaos" / "scenarios" / "redis-power-failure.yaml"
 NODES = 3
 CAPACITY = 100
 SHARDS = {
@@ -77,7 +76,7 @@ def test_a_starved_generator_is_named_and_leaves_the_check_undecided(
     world_lab: Lab, namespace: str, tmp_path: Path, speaks: str
 ) -> None:
     """Redis answers several times as many operations as one process of Python can send."""
-    systems = read_library()["redis-power-failure"][0]["spec"]["systems"]
+    systems = yaml.safe_load(WITH_REDIS.read_text())["spec"]["systems"]
     systems = [
         *systems[:-1],
         {**systems[-1], "spec": {**systems[-1]["spec"], "speaks": speaks, "port": 6379}},
