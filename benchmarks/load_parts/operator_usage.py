@@ -51,12 +51,12 @@ def _measure_run(pods: int) -> dict[str, float]:
             while not run.done():
                 time.sleep(SAMPLE_PERIOD_S)
                 samples.append(_read_sample(operator))
-            run.result()
-        (record,) = folder.glob("out/**/run.json")
-        began_s = {
-            phase["name"]: datetime.fromisoformat(phase["startedAt"]).timestamp()
-            for phase in json.loads(record.read_text())["phases"]
-        }
+        record = folder / "out" / "run.json"
+        phases = json.loads(record.read_text())["phases"] if record.exists() else []
+        began_s = {phase["name"]: datetime.fromisoformat(phase["startedAt"]).timestamp() for phase in phases}
+        # The verdict does not matter here, and twenty pods on a small machine may make it Inconclusive.
+        if not began_s.keys() >= {"Settle", "FinalRead"}:
+            raise BenchmarkError(f"the run did not reach its end: {run.exception()}")
         with record.with_name("history.ndjson").open("rb") as history:
             operations = sum(1 for _ in history) / 2
     first, last = (samples[bisect_left(samples, (began_s[phase],))] for phase in ("Settle", "FinalRead"))
