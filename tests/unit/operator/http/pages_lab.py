@@ -73,6 +73,9 @@ class FakeHub:
     def is_reachable(self, _namespace: str, _name: str) -> bool:
         return self._load is not None
 
+    def is_silent(self, _namespace: str, _name: str) -> bool:
+        return self._load is None
+
     async def send_lab_events(self, _namespace: str, _name: str, update: LabUpdate) -> None:
         if not self.accepts_events:
             raise MemberUnreachable("the load answered 404")

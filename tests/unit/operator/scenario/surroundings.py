@@ -14,7 +14,9 @@ from faultlab.contract.labels import CHAOS
 from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.run import MemberView, RunEvent
+from faultlab.history.collection import build_excerpt
 from faultlab.history.events import Event, write_events
+from faultlab.history.merge import encode_batch
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key, Settings, SystemClock
 from faultlab_operator.errors import MemberUnreachable, Refused, StorageError
@@ -28,6 +30,10 @@ from tests.support.fake_kube import CachedKube
 from tests.support.polling import SLOWDOWN
 
 NAMESPACE = "lab"
+_WRITE = [
+    Event(1, "invoke", "write", "k", 1, 100, member="demo-0"),
+    Event(1, "ok", "write", "k", 1, 200, member="demo-0", term=1),
+]
 CLOCK = SystemClock()
 """The fakes use the operator's clock too, which the fixture `short_waits` moves ahead."""
 
@@ -71,6 +77,7 @@ class FakeHub:
         self.views: dict[str, MemberView] = {}
         self.last_answers: dict[str, datetime] = {}
         self.events = [elected(1)]
+        self._recording_since_ns = time.monotonic_ns()
 
     def subscribe(self, _system: Key, callback: Any) -> Any:
         self.subscribers.append(callback)
@@ -106,23 +113,31 @@ class FakeHub:
         self.followed[name] = address
 
     def forget(self, _namespace: str, name: str) -> None:
-        del self.followed[name]
+        self.followed.pop(name, None)
+
+    def is_silent(self, _namespace: str, _name: str) -> bool:
+        return self.phase is None
 
     async def finish(self, _namespace: str, _name: str) -> None:
         self.phase = "finished"
 
     async def fetch_page(self, _namespace: str, _name: str, path: str, **_: Any) -> bytes:
+        if path.startswith("faultlab/excerpt"):
+            excerpt = build_excerpt(
+                (0, 0),
+                (b"", encode_batch(_WRITE)),
+                was_closed=self.phase == "finished",
+                clock=time.monotonic_ns,
+                start_ns=self._recording_since_ns,
+            )
+            return msgspec.json.encode(excerpt)
         if path.endswith("failures/csv"):
             raise MemberUnreachable("the load does not answer")
         return path.encode()
 
     async def fetch_history(self, _namespace: str, _name: str, path: Path, **_: Any) -> int:
-        events = [
-            Event(1, "invoke", "write", "k", 1, 100, member="demo-0"),
-            Event(1, "ok", "write", "k", 1, 200, member="demo-0", term=1),
-        ]
         try:
-            return write_events(path, events)
+            return write_events(path, _WRITE)
         except OSError as error:  # The real hub leaves no file on a full disk either.
             await asyncio.to_thread(path.unlink, missing_ok=True)
             raise StorageError.from_os_error(error, "the history could not be kept") from error
