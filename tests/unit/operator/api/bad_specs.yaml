@@ -382,7 +382,7 @@
     kind: LoadTest
     metadata: {name: bad}
     spec: {system: {kind: RaftCluster, name: demo}, users: 1, workers: 2}
-  says: [workers no greater than users]
+  says: [write more users, or fewer workers]
 - name: no users
   resource: {kind: LoadTest, metadata: {name: bad}, spec: {system: {kind: RaftCluster, name: demo}, users: 0}}
   says: [spec.users, "1"]
@@ -1188,7 +1188,7 @@
     kind: LoadTest
     metadata: {name: bad}
     spec: {system: {kind: RaftCluster, name: demo}, users: 500, shape: {steps: [{times: 2, duration: 5s}, {times: 5}]}}
-  says: [write fewer users, or lower times]
+  says: [write fewer users, lower times]
 - name: a stop without a condition
   resource: {kind: LoadTest, metadata: {name: bad}, spec: {system: {kind: RaftCluster, name: demo}, stop: {}}}
   says: ["stop: {after: 5m, errorRate: 0.2}"]
