@@ -64,7 +64,7 @@ def run_search(
 def test_under_even_keys_the_limit_of_a_sharded_store_is_its_capacity(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
-    load = {"users": 200, "keys": {"count": 5000}, "findLimit": {"p99": "500ms"}}
+    load = {"users": 200, "keys": {"count": 1500}, "findLimit": {"p99": "500ms"}}
     verdict = run_search(world_lab, namespace, tmp_path, [SHARDS], load, at_least=CAPACITY)
     assert verdict["limit"]["limitedBy"] == "system"
     assert verdict["limit"]["rate"] == pytest.approx(NODES * CAPACITY, rel=0.15)
