@@ -28,6 +28,8 @@ class LimitMeter:
         self._recorder = recorder
         self._worker = uuid.uuid4().hex
         self._read_ns = time.monotonic_ns()
+        self._busy = BusyTime()
+        self._client_busy = BusyTime()
         self._errors = 0
         self._unattended = 0
         self._latencies: Counter[int] = Counter()
@@ -66,14 +68,11 @@ class LimitMeter:
                 self._errors += 1
         self._read_ns = now_ns
         hung_before_ns = now_ns - (self._bound.p99_ms + MIN_HUNG_MS) * 1e6
-        # Without /proc, the time in which the process waited for a CPU shows only as lag.
-        busy_ns = {os.getpid(): _read_busy_ns(os.getpid()) or time.process_time_ns()}
-        if client_pid is not None:
-            busy_ns[client_pid] = _read_busy_ns(client_pid)
         return Reading(
             self._worker,
             now_ns,
-            busy_ns,
+            # Without /proc, the time in which the process waited for a CPU shows only as lag.
+            self._busy.read_ns(os.getpid()) or time.process_time_ns(),
             self._errors,
             missed,
             self._unattended,
@@ -81,17 +80,27 @@ class LimitMeter:
             dict(self._service_times),
             dict(self._lags),
             sum(not user.dead and since_ns < hung_before_ns for user, since_ns in self._started_ns.items()),
+            0 if client_pid is None else self._client_busy.read_ns(client_pid),
         )
 
 
-def _read_busy_ns(pid: int) -> int:
-    """Returns how long a process's threads have used a CPU or waited for one; 0 if the kernel does not say.
+class BusyTime:
+    """Sums how long a process's threads have used a CPU or waited for one, also those that have ended.
 
     Python runs one thread at a time, so the process is saturated once this grows as fast as the clock.
     """
-    busy_ns = 0
-    with suppress(OSError):
-        for thread in Path(f"/proc/{pid}/task").iterdir():
-            with suppress(OSError):
-                busy_ns += sum(map(int, (thread / "schedstat").read_bytes().split()[:2]))
-    return busy_ns
+
+    def __init__(self) -> None:
+        self._total_ns = 0
+        self._by_thread: Counter[str] = Counter()
+
+    def read_ns(self, pid: int) -> int:
+        """Returns the sum so far; 0 if the kernel does not say."""
+        by_thread: Counter[str] = Counter()
+        with suppress(OSError):
+            for thread in Path(f"/proc/{pid}/task").iterdir():
+                with suppress(OSError):
+                    by_thread[thread.name] = sum(map(int, (thread / "schedstat").read_bytes().split()[:2]))
+        self._total_ns += (by_thread - self._by_thread).total()
+        self._by_thread = by_thread
+        return self._total_ns

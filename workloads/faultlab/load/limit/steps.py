@@ -18,6 +18,8 @@ MIN_DURATION_MS: Final = 0.01
 """Shorter durations count as this long. So a histogram of durations up to an hour has 400 buckets."""
 SATURATED: Final = 0.9
 """A process that wants a CPU for this share of the time cannot keep a schedule."""
+CLIENT_SATURATED: Final = 0.5
+"""The same for a user's own client. It is lower, because the lag of that process is not measured."""
 MIN_COMPLETED_SHARE: Final = 0.9
 """A step that completes less of its rate has broken the bound. Operations that hang show nowhere else."""
 LAGS_PER_OPERATION: Final = 2
@@ -35,9 +37,8 @@ class Reading(msgspec.Struct):
     """Identifies the process among those of all pods."""
     at_ns: int = 0
     """The time on the worker's own clock."""
-    busy_ns: dict[int, int] = {}
-    """How long the worker, and the process of a user's own client, have used a CPU or waited for one, by pid.
-    """
+    busy_ns: int = 0
+    """How long the process has used a CPU or waited for one."""
     errors: int = 0
     missed: int = 0
     unattended: int = 0
@@ -50,6 +51,8 @@ class Reading(msgspec.Struct):
     """How late the event loop ran, sampled evenly over time."""
     hung: int = 0
     """The number of users that are now waiting for an answer that is long overdue. Not a total."""
+    client_busy_ns: int = 0
+    """Like `busy_ns`, of the process that runs a user's own client."""
 
 
 def to_bucket(duration_ms: float, bound: FindLimit) -> int:
@@ -75,7 +78,8 @@ def measure_step(
     lags_ms = [_find_percentile(delta.lags, 99, bound) or 0.0 for delta in active]
     busy = 1.0
     if active and len(active) == len(first):
-        busy = max(max(delta.busy_ns.values(), default=0) / delta.at_ns for delta in active)
+        busy = max(delta.busy_ns / delta.at_ns for delta in active)
+    client_busy = max((delta.client_busy_ns / delta.at_ns for delta in active), default=0.0)
     step = LimitStep(
         offered_per_second=rate,
         throughput=round(sum(sum(delta.latencies.values()) * 1e9 / delta.at_ns for delta in active), 1),
@@ -85,7 +89,7 @@ def measure_step(
         missed=missed,
         service_p99_ms=_find_percentile(_merge(delta.service_times for delta in active), 99, bound),
         users_busy=round(min((unattended + missed) / due, 1.0), 3),
-        generator_busy=round(min(busy, 1.0), 3),
+        generator_busy=round(min(max(busy, client_busy), 1.0), 3),
         generator_lag_ms=max(lags_ms, default=0.0),
         ended_ms=ended_ms,
     )
@@ -96,6 +100,8 @@ def measure_step(
     is_fast = step.p99_ms is not None and step.p99_ms <= bound.p99_ms
     if is_fast and (errors + missed) / due <= bound.error_rate and completed >= MIN_COMPLETED_SHARE * rate:
         return step
+    if busy >= SATURATED or client_busy >= CLIENT_SATURATED:
+        return msgspec.structs.replace(step, broken_by="generator")
     cause = _find_bottleneck(
         step, bound, has_errors=errors / due > bound.error_rate, has_hung=any(delta.hung for delta in active)
     )
@@ -103,9 +109,7 @@ def measure_step(
 
 
 def _find_bottleneck(step: LimitStep, bound: FindLimit, *, has_errors: bool, has_hung: bool) -> Bottleneck:
-    """Returns what broke the bound. The system is blamed only for what the load itself cannot explain."""
-    if step.generator_busy >= SATURATED:
-        return "generator"
+    """Returns what broke the bound while the load had CPU. The system gets what the load cannot explain."""
     service_ms = step.service_p99_ms or 0.0
     lag_ms = LAGS_PER_OPERATION * step.generator_lag_ms
     if service_ms - lag_ms > bound.p99_ms:
@@ -126,7 +130,7 @@ def _subtract(last: Reading, first: Reading) -> Reading:
     return Reading(
         last.worker,
         last.at_ns - first.at_ns,
-        Counter(last.busy_ns) - Counter(first.busy_ns),
+        last.busy_ns - first.busy_ns,
         last.errors - first.errors,
         last.missed - first.missed,
         last.unattended - first.unattended,
@@ -134,6 +138,7 @@ def _subtract(last: Reading, first: Reading) -> Reading:
         Counter(last.service_times) - Counter(first.service_times),
         Counter(last.lags) - Counter(first.lags),
         last.hung,
+        last.client_busy_ns - first.client_busy_ns,
     )
 
 

@@ -1,16 +1,37 @@
 """A real load's search, whose workers measure themselves."""
 
 import json
+import os
+import threading
 import time
 from pathlib import Path
 
 import pytest
 
+from faultlab.load.limit.meter import BusyTime
+
 from tests.support.free_ports import free_port
+from tests.support.platforms import needs_linux
 from tests.unit.workloads.load.fake_member import serving, store
 from tests.unit.workloads.load.program import running, wait_for_status
 
 pytestmark = pytest.mark.slow
+
+
+@needs_linux
+def test_the_busy_time_of_a_thread_stays_counted_after_its_end() -> None:
+    busy = BusyTime()
+    readings_ns = [busy.read_ns(os.getpid())]
+
+    def compute() -> None:
+        while time.thread_time() < 0.1:
+            pass
+        readings_ns.append(busy.read_ns(os.getpid()))
+
+    thread = threading.Thread(target=compute)
+    thread.start()
+    thread.join()
+    assert readings_ns[0] + 50_000_000 < readings_ns[1] <= busy.read_ns(os.getpid())
 
 
 @pytest.mark.parametrize("workers", [1, 2])

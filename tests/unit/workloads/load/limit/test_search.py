@@ -72,7 +72,7 @@ class Model:
             while cpu_work and cpu_work[0][0] < now_ms * MS:
                 busy_ns += cpu_work.popleft()[1]
             counters = (errors, schedule.missed, unattended, dict(latencies), dict(service_times))
-            search.advance(now_ms, [Reading("one", now_ms * MS, {1: busy_ns}, *counters)])
+            search.advance(now_ms, [Reading("one", now_ms * MS, busy_ns, *counters)])
             if search.is_over:
                 return search.result
             assert 1 <= search.rate <= bound.max_rate
@@ -173,7 +173,9 @@ def test_rounding_does_not_decide_whether_the_bound_was_kept() -> None:
         ({120: 100}, {"lags": {to_bucket(20, BOUND): 100}}, "generator"),
         ({104: 100}, {"lags": {to_bucket(5, BOUND): 100}}, "system"),
         ({900: 100}, {"lags": {to_bucket(120, BOUND): 100}}, "system"),
-        ({900: 100}, {"busy_ns": {1: S // 10, 2: S}}, "generator"),
+        ({900: 100}, {"busy_ns": S}, "generator"),
+        ({900: 100}, {"client_busy_ns": S * 6 // 10}, "generator"),
+        ({900: 100}, {"busy_ns": S * 6 // 10}, "system"),
     ],
 )
 def test_a_broken_bound_is_blamed_on_what_was_measured(
