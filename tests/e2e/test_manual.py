@@ -278,6 +278,15 @@ def test_the_highest_rate(reader: Reader) -> None:
     assert last_verdict(reader)["limit"]["rate"]
 
 
+def test_a_locust_file_on_a_store(reader: Reader) -> None:
+    command = "faultlab run examples/redis-py/scenario.yaml --locustfile examples/redis-py/locustfile.py"
+    assert "PASS" in reader.type(command)
+
+
+def test_an_incident_in_phases(reader: Reader) -> None:
+    assert "PASS" in reader.type("faultlab run incident --alternatives")
+
+
 def test_a_long_run(reader: Reader) -> None:
     reader.type("faultlab up")
     reader.type("faultlab run raft-leader-partition --set settle=4h --set timeout=5h", instead={"4h": "4s"})

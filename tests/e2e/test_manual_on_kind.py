@@ -82,6 +82,12 @@ def test_a_standing_store_is_broken_twice_and_a_mitigator_is_switched_on(reader:
             """'{"spec": {"mitigator": {"mode": "act"}}}'"""
         )
         assert " act " in reader.shell("kubectl get shardedstores")
+        reader.type(
+            "kubectl patch loadtest my-shards --type merge -p "
+            """'{"spec": {"keys": {"distribution": "hotspot", "firstHotKey": 7}}}'"""
+        )
+        reader.shell("kubectl wait --for=condition=Ready loadtest/my-shards")
+        assert reader.shell("kubectl get loadtest my-shards -o jsonpath={.status.restarts}") == "0"
     finally:
         files = ["chaos/faults/raft-partition.yaml", "examples/raft.yaml"]
         files += ["examples/sharding.yaml", "examples/sharding-hot-key.yaml"]

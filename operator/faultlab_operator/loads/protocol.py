@@ -49,7 +49,7 @@ def describe_protocol_mismatch(load: LoadTestSpec, speaks: str) -> str:
     if load.system.kind == EXTERNAL_SYSTEM_KIND:
         return (
             f"a system that speaks {speaks} is loaded by the lab's own clients: leave locustfile out, or "
-            "write speaks: tcp and a service in the ExistingSystem, which is then judged as a service"
+            f"write speaks: tcp and a service in the {load.system.kind}, which is then judged as a service"
         )
     kinds = [kind for kind, system in SYSTEMS.items() if system.clients.takes_locustfile]
     return (

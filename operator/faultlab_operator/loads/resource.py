@@ -361,8 +361,8 @@ class LoadTestSpec(Scheduling):
     system: SystemReference
     locustfile: Locustfile | None = Field(
         default=None,
-        description="Your own Locust file, for a system that speaks http or tcp, a RaftCluster or a "
-        "ShardedStore. Without one, each user of a service asks for /, or connects and hangs up.",
+        description="Your own Locust file, for a system that speaks http or tcp, or a store of the lab's "
+        "that redis-py can use. Without one, each user of a service asks for /, or connects and hangs up.",
     )
     client: Client | None = None
     workload: WorkloadName | None = Field(

@@ -28,8 +28,8 @@ REFERENCES = {
     r"/configMap/name$": ("ConfigMap",),
     r"/service/name$": ("Service",),
     r"/storageClassName$": ("StorageClass",),
-    # These name a host, and the systems that a Scenario contains, which kustomize does not rename.
-    r"/(tls/serverName|systems/metadata/name|changes/system/name)$": (),
+    # These name a host, a phase, and the systems that a Scenario contains, which kustomize does not rename.
+    r"/(tls/serverName|changes/name|systems/metadata/name|changes/system/name)$": (),
 }
 """The kinds that a field can name, by a pattern of its path."""
 INLINE_SPECS = {
@@ -87,7 +87,7 @@ def test_a_copy_of_the_examples_loads_and_breaks_only_its_own_systems(tmp_path: 
     objects = kustomize(tmp_path, [file.name for file in files])
 
     systems = {(obj["kind"], obj["metadata"]["name"]) for obj in objects if obj["kind"] in SYSTEMS}
-    assert {name for _, name in systems} == {"copy-my-raft", "copy-my-locks", "copy-my-shards"}
+    assert {name for _, name in systems} == {"copy-my-raft", "copy-my-locks", "copy-my-shards", "copy-wide"}
     references = [
         obj["spec"].get("selector", obj["spec"])["system"] for obj in objects if obj["kind"] not in SYSTEMS
     ]

@@ -222,6 +222,8 @@ def test_the_examples_are_admitted(kind: str, pages: dict[str, str], admission: 
 def test_checks_need_and_take_the_fields_that_the_reference_names(admission: Admission) -> None:
     def is_admitted(entry: dict[str, str]) -> bool:
         spec = {"load": {"system": {"kind": "RaftCluster", "name": "demo"}}, "expect": [entry]}
+        if entry["check"] == "highestRate":
+            spec["load"]["findLimit"] = {"p99": "50ms"}
         scenario = {"apiVersion": "faultlab.dev/v1alpha1", "kind": SCENARIO, "metadata": {"name": "a"}}
         try:
             admission.admit({**scenario, "spec": spec})

@@ -183,9 +183,9 @@ spec:
                     - name
                     type: object
                   locustfile:
-                    description: Your own Locust file, for a system that speaks http or tcp, a RaftCluster
-                      or a ShardedStore. Without one, each user of a service asks for /, or connects and
-                      hangs up.
+                    description: Your own Locust file, for a system that speaks http or tcp, or a store
+                      of the lab's that redis-py can use. Without one, each user of a service asks for
+                      /, or connects and hangs up.
                     properties:
                       inline:
                         maxLength: 131072
