@@ -1,7 +1,7 @@
 # The lab's one image: members, load, agent and operator. Builds with the classic builder and with BuildKit.
 #   make kind-up     builds it and puts it into the cluster
 #   docker build -t faultlab/faultlab:VERSION --build-arg VERSION=VERSION .
-ARG BASE=python:3.11-slim-bookworm
+ARG BASE=python:3.15-slim
 
 # The standard library's byte code, under /bytecode as it will lie in the image. The official base has none, and under a
 # read-only root every process would compile what it imports at each start. Any base's own is replaced.
@@ -33,10 +33,10 @@ COPY requirements.lock ./
 # imports. The lists in RECORD serve only to uninstall.
 # etcd3 is pure Python but has no wheel: the locked setuptools builds it.
 RUN python3 -m venv --without-pip /opt/faultlab \
- && PYTHONPATH=/build/backend/lib/python3.11/site-packages \
+ && PYTHONPATH=/build/backend/lib/python3.15/site-packages \
     python3 -m pip --python /opt/faultlab/bin/python install --only-binary :all: --no-binary etcd3 \
       --no-build-isolation --ignore-installed --require-hashes --no-compile -r requirements.lock \
- && cd /opt/faultlab/lib/python3.11/site-packages \
+ && cd /opt/faultlab/lib/python3.15/site-packages \
  && find . -type d -name tests -prune -exec rm -r {} + \
  && rm -r gevent/testing ./*.dist-info/RECORD \
  && find kubernetes -type f -name '*_test.py' -delete \
@@ -68,7 +68,7 @@ COPY docs docs/
 RUN /build/backend/bin/pip wheel --no-deps --no-build-isolation --no-index --wheel-dir /build/wheels . \
  && python3 -m pip --python /opt/faultlab/bin/python install --no-deps --no-index --no-compile \
       --prefix /project/opt/faultlab /build/wheels/faultlab-*.whl \
- && rm /project/opt/faultlab/bin/faultlab /project/opt/faultlab/lib/python3.11/site-packages/*.dist-info/RECORD \
+ && rm /project/opt/faultlab/bin/faultlab /project/opt/faultlab/lib/python3.15/site-packages/*.dist-info/RECORD \
  && find /project \( -name '*.wasm' -o -path '*/site/learn/stored/*.json' \) -exec gzip --no-name {} + \
  && /opt/faultlab/bin/python -m compileall -q -s /project --invalidation-mode unchecked-hash /project \
  && find /project -exec touch -h -d "@${SOURCE_DATE_EPOCH}" {} +
@@ -82,7 +82,7 @@ ENV PATH=/opt/faultlab/bin:/usr/local/bin:/usr/local/sbin:/usr/sbin:/usr/bin:/sb
     PYTHONUNBUFFERED=1 \
     USER=faultlab \
     HOME=/tmp \
-    FAULTLAB_SCENARIOS=/opt/faultlab/lib/python3.11/site-packages/faultlab_cli/manifests/scenarios
+    FAULTLAB_SCENARIOS=/opt/faultlab/lib/python3.15/site-packages/faultlab_cli/manifests/scenarios
 # Numeric, so that Kubernetes can tell by itself that it is not root (runAsNonRoot). Nothing in /etc/passwd has that
 # number, or another one that a cluster chooses: whoever asks for a name or a home (kopf does) finds them above.
 USER 65532:65532

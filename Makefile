@@ -1,8 +1,8 @@
 # Faultlab. `make help` lists what there is.
 VENV := .venv
 BIN := $(VENV)/bin
-# The venv's own, or the first that can make one. PYTHON=python3.12 chooses.
-PYTHON ?= $(shell for python in $(BIN)/python python3 python3.15 python3.14 python3.13 python3.12 python3.11; do \
+# The venv's own, or the first that can make one. PYTHON=/path/to/python3.15 chooses.
+PYTHON ?= $(shell for python in $(BIN)/python python3 python3.15; do \
   $$python tools/install.py fits 2>/dev/null && echo $$python && exit; done; echo python3)
 SCENARIO ?= raft-leader-partition
 OUT ?=
@@ -133,7 +133,7 @@ test-root: install ## For root: the tests of what the embedded world does differ
 	@[ "$$(id -u)" = 0 ] || { echo "Run this as root. For other users, make test-all has the same tests." >&2; exit 1; }
 	$(BIN)/pytest -n 2 --dist loadfile -m "root and not soak" $(call marked,root)
 
-ARM64_INSTALL := $(BIN)/uv pip install --quiet --dry-run --target build/arm64 --python-version 3.11 \
+ARM64_INSTALL := $(BIN)/uv pip install --quiet --dry-run --target build/arm64 --python-version 3.15 \
   --python-platform aarch64-manylinux_2_36 --only-binary :all: --no-binary etcd3 --require-hashes
 
 test-arm64: install ## The injectors' tests on an emulated arm64 kernel (ARM64=--short: a few; needs apt and qemu-system-arm)
@@ -181,7 +181,7 @@ generate: install ## Write the CRDs, docs/reference/, docs/inconclusive.md, the 
 recordings: install ## Record the lessons on real servers again: all, or LESSONS="NAME ..."; live, or FROM="DIR ..." of stored runs
 	$(BIN)/python tools/recordings.py $(LESSONS) $(if $(FROM),--from $(FROM))
 
-page: ## Build the lab's page, the course's player, the report's player, Locust's Faults tab and the simulator's diagram from web/ (needs Node 20.19 or later)
+page: ## Build the lab's page, the course's player, the report's player, Locust's Faults tab and the simulator's diagram from web/ (needs Node 26)
 	@cd web && npm ci --silent && npm run --silent build
 
 page-check: ## Compare what is built with its sources in web/, where there is Node
@@ -220,7 +220,7 @@ dist: docs ## Build the wheel with the site, the source archive, the chart and t
 REQUIRED := $(BIN)/python -c 'import sys, tomllib; project = tomllib.load(open("pyproject.toml", "rb")); \
   sets = project["project"]["optional-dependencies"] | {"build": project["build-system"]["requires"]}; \
   print(*(one for name in sys.argv[1:] for one in sets[name]), sep=chr(10))'
-COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --no-emit-index-url \
+COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version 3.15 --no-emit-index-url \
   --custom-compile-command 'make lock' $(LOCK_FLAGS)
 FOR_IMAGE := --generate-hashes --no-strip-extras
 

@@ -37,7 +37,7 @@ clean_up() {
 
 # prepare [STAGE...]: makes .venv and a scratch folder, and starts the engine if one of the stages needs it.
 prepare() {
-  local stage candidate python=python3
+  local stage
   for stage in "$@"; do
     [ -f ".ci/stages/$stage" ] || { echo "There is no stage $stage. The stages are: $(ls -m .ci/stages)" >&2; exit 2; }
   done
@@ -47,16 +47,8 @@ prepare() {
   export FAULTLAB_REQUIRE_NAMESPACES=1
   # A name and ports of its own keep CI away from a developer's cluster.
   export KIND_CLUSTER=faultlab-ci FAULTLAB_PAGES_PORT=18080 FAULTLAB_LOCUST_PORT=18089
-  # The ordinary user needs a Python outside root's home.
-  /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || try_install python3-venv
-  for candidate in python3.11 python3; do
-    if command -v "$candidate" >/dev/null && "$candidate" -c 'import ensurepip' 2>/dev/null; then
-      python=$(command -v "$candidate")  # by its path, as the engine brings a PATH of its own
-      break
-    fi
-  done
   if [[ $# = 0 || " $* " =~ \ (tests|kind)\  ]]; then start_engine; fi
-  make install PYTHON="$python"
+  make install
 }
 
 # run_stages STAGE...: runs the stages at the same time, and prints their output one after another.

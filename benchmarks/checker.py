@@ -133,7 +133,7 @@ def main() -> None:
     }
     with tempfile.TemporaryDirectory(prefix="faultlab-checker-") as folder:
         program, reason = build_porcupine(Path(folder))
-        report["porcupine"] = "v1.0.3" if program else f"skipped: {reason}"
+        report["porcupine"] = "v1.3.1" if program else f"skipped: {reason}"
         for name in arguments.only:
             model, workload = HISTORIES[name]
             path = Path(folder) / "history.ndjson"

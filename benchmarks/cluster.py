@@ -29,7 +29,7 @@ import time
 from collections.abc import Callable, Iterator
 from datetime import datetime
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import yaml
 from rich.console import Console
@@ -64,7 +64,6 @@ MB = 1_000_000
 Document = dict[str, Any]
 Usage = dict[str, tuple[float, float, float, float]]
 """Per container: time (s), CPU used until then (s), resident memory, working set (bytes)."""
-T = TypeVar("T")
 
 
 class Missed(Exception):
@@ -313,7 +312,7 @@ def timestamp(text: str) -> float:
     return datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
 
 
-def await_it(probe: Callable[[], T | None], what: str) -> T:
+def await_it[T](probe: Callable[[], T | None], what: str) -> T:
     deadline = time.monotonic() + TIMEOUT_S
     while time.monotonic() < deadline:
         if (found := probe()) is not None:

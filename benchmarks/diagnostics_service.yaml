@@ -41,7 +41,7 @@ spec:
             securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
             containers:
               - name: app
-                image: python:3.11-slim
+                image: python:3.15-slim
                 ports: [{containerPort: 8080}]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
                 securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

@@ -54,7 +54,7 @@ class Processes(ContainerFinder):
 
 
 class Target:
-    def __init__(self, process: "subprocess.Popen[bytes]") -> None:
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
         self._process = process
         self.pods = (PodRef("bench", str(process.pid), "bench"),)
         self("0")

@@ -35,7 +35,7 @@ for line in sys.stdin:
 """Passed as text, because the other checkout may be older than this program."""
 
 
-def simulate(worker: "subprocess.Popen[str]", system: str, seed: int) -> dict[str, Any]:
+def simulate(worker: subprocess.Popen[str], system: str, seed: int) -> dict[str, Any]:
     assert worker.stdin is not None
     assert worker.stdout is not None
     print(system, seed, file=worker.stdin, flush=True)
@@ -46,7 +46,7 @@ def simulate(worker: "subprocess.Popen[str]", system: str, seed: int) -> dict[st
     return result
 
 
-def measure(workers: "dict[str, subprocess.Popen[str]]", system: str, seeds: int) -> dict[str, Any]:
+def measure(workers: dict[str, subprocess.Popen[str]], system: str, seeds: int) -> dict[str, Any]:
     """Prints one line, and returns each checkout's rate and the seeds whose runs differ."""
     cpu_s = dict.fromkeys(workers, 0.0)
     differing = []

@@ -6,8 +6,6 @@ need is kept, in the form that `builtin` reads: `$ref` beside its description, i
 marked.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterable

@@ -59,19 +59,17 @@ class Failed(Exception):
 
 def explain_unfit_python() -> str:
     """Returns why this Python cannot run the lab or make a venv for it, or an empty string if it can."""
-    if not (3, 11) <= sys.version_info < (3, 16):
+    if sys.version_info[:2] != (3, 15):
         return (
-            f"Faultlab needs Python 3.11 to 3.15, and this is {sys.version_info[0]}.{sys.version_info[1]}.\n"
-            "Install one from python.org, with `uv python install 3.14` or with conda.\n"
-            "`make` finds it on the PATH, or takes its path: make demo PYTHON=/path/to/python3.14"
+            f"Faultlab needs Python 3.15, and this is {sys.version_info[0]}.{sys.version_info[1]}.\n"
+            "Install one from python.org, with `uv python install 3.15` or with conda.\n"
+            "`make` finds it on the PATH, or takes its path: make demo PYTHON=/path/to/python3.15"
         )
-    if sys.version_info >= (3, 15) and platform.mac_ver()[0].startswith("14."):
-        return (
-            "On macOS 14, Faultlab needs Python 3.11 to 3.14: google-re2 has no wheel there for a later one."
-        )
+    if platform.mac_ver()[0].startswith("14."):
+        return "Faultlab needs macOS 15 or later: google-re2 has no wheel for macOS 14."
     within = sys.prefix != sys.base_prefix
     if not importlib.util.find_spec("pip" if within else "ensurepip"):
-        return "This Python cannot make a venv; on Debian and Ubuntu: sudo apt-get install python3-venv"
+        return "This Python cannot make a venv; on Debian and Ubuntu: sudo apt-get install python3.15-venv"
     return ""
 
 

@@ -6,8 +6,6 @@ The types' struct tags have everything: the number, the JSON name, and whether a
 `protobuf` reads the file.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [lint, pages, arm64, tests, newest-python, no-namespaces, kind]
+        stage: [lint, pages, arm64, tests, no-namespaces, kind]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -29,13 +29,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -55,7 +55,7 @@ jobs:
         run: .ci/run ${{ matrix.stage }}
       # The emulated machine is made of Debian's packages.
       - if: matrix.stage == 'arm64'
-        run: docker run --rm --volume "$PWD:/faultlab" python:3.11-bookworm /faultlab/.ci/run arm64
+        run: docker run --rm --volume "$PWD:/faultlab" python:3.15-bookworm /faultlab/.ci/run arm64
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -17,11 +17,10 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Sequence
 from math import ceil
-from typing import TypeAlias
 
 from faultlab.systems.sharding.placement.ring import build_ring, hash_to_position
 
-Scheme: TypeAlias = Callable[[Sequence[bytes], Sequence[str]], list[str]]
+type Scheme = Callable[[Sequence[bytes], Sequence[str]], list[str]]
 
 VIRTUAL_NODES = 100
 LOAD_BOUND = 1.1

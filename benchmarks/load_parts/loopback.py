@@ -34,7 +34,7 @@ class Usage(NamedTuple):
     """Of all its processes."""
     master_cpu_s: float
 
-    def since(self, earlier: "Usage") -> "Usage":
+    def since(self, earlier: Usage) -> Usage:
         return Usage._make(now - before for now, before in zip(self, earlier, strict=True))
 
 

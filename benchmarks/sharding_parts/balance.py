@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from itertools import accumulate
 from random import Random
-from typing import TypeAlias
 
 from redis.crc import REDIS_CLUSTER_HASH_SLOTS, key_slot
 from uhashring import HashRing
@@ -24,9 +23,9 @@ SHARDS, NODES, REPLICAS = 16, 4, 3
 KEYS, OPERATIONS = 100_000, 1_000_000
 ZIPF = 0.99
 
-Use: TypeAlias = tuple[Sequence[bytes], Mapping[bytes, int]]
+type Use = tuple[Sequence[bytes], Mapping[bytes, int]]
 """Keys that were there before, and how often each key is used now."""
-Finder: TypeAlias = Callable[[bytes], object]
+type Finder = Callable[[bytes], object]
 
 
 def measure(seed: int) -> Findings:

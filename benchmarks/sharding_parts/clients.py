@@ -2,13 +2,13 @@
 
 import resource
 import subprocess
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from side_by_side.load import KEY_SPACE, Round, Workload, read_redis
 
 from .store_cluster import StoreCluster
 
-Way: TypeAlias = Literal["any", "map"]
+type Way = Literal["any", "map"]
 """Connections spread over the nodes, which forward requests; or each request to its shard's leader, as
 clients of Redis Cluster do."""
 

@@ -14,7 +14,7 @@ class Connection:
         self._answers = hiredis.Reader(replyError=hiredis.ReplyError)
 
     @classmethod
-    async def to(cls, host: str, port: int) -> "Connection":
+    async def to(cls, host: str, port: int) -> Connection:
         return cls(*await asyncio.open_connection(host, port))
 
     async def ask(self, *command: str) -> object:

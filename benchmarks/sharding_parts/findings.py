@@ -1,7 +1,6 @@
 """The result of one part of benchmarks/sharding.py: figures by row and column, and their targets."""
 
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
 import msgspec
 from rich import box
@@ -9,7 +8,7 @@ from rich.console import Console
 from rich.table import Table
 from side_by_side.targets import Verdict, show_verdicts
 
-Figures: TypeAlias = dict[str, dict[str, float]]
+type Figures = dict[str, dict[str, float]]
 """A table of figures, by row and then by column."""
 
 
@@ -21,7 +20,7 @@ class Findings(msgspec.Struct, frozen=True):
     verdicts: Sequence[Verdict] = ()
 
 
-Part: TypeAlias = Callable[[int], Findings]
+type Part = Callable[[int], Findings]
 """Takes the seed."""
 
 

@@ -87,7 +87,7 @@ class StoreCluster(Cluster):
         """A node's status; from the directory's leader, also the store's."""
         try:
             code, body = self.ask(index, "GET", "/status")
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return None
         return msgspec.json.decode(body, type=ShardsStatus) if code == 200 else None
 

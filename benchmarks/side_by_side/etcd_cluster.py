@@ -54,7 +54,7 @@ class EtcdCluster(Cluster):
     def leader_and_term(self, index: int) -> tuple[int | None, int] | None:
         try:
             status = self._post(index, "/v3/maintenance/status")
-        except (OSError, http.client.HTTPException, ValueError):
+        except OSError, http.client.HTTPException, ValueError:
             return None
         self._index_of[status["header"]["member_id"]] = index
         return self._index_of.get(status.get("leader", "0")), int(status.get("raftTerm", 0))

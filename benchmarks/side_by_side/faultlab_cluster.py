@@ -76,7 +76,7 @@ class FaultlabCluster(Cluster):
         """The member's /status; None if it does not answer."""
         try:
             code, body = self._ask(index, "GET", "/status")
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return None
         return json.loads(body) if code == 200 else None
 

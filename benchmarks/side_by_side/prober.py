@@ -40,7 +40,7 @@ class Prober:
         self.successes: list[Success] = []
         self._tasks: list[asyncio.Task[None]] = []
 
-    async def __aenter__(self) -> "Prober":
+    async def __aenter__(self) -> Prober:
         self._tasks = [asyncio.create_task(self._write(index)) for index in self._members]
         return self
 

@@ -8,9 +8,6 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import TypeVar
-
-T = TypeVar("T")
 
 _CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 _STOP_S = 5.0
@@ -21,7 +18,9 @@ class BenchmarkError(Exception):
     """A measurement cannot be made; the message says what to do."""
 
 
-def await_that(probe: Callable[[], T | None], what: str, timeout_s: float = 30.0, pause_s: float = 0.02) -> T:
+def await_that[T](
+    probe: Callable[[], T | None], what: str, timeout_s: float = 30.0, pause_s: float = 0.02
+) -> T:
     """The first result of `probe` that is neither None nor False; BenchmarkError after `timeout_s`."""
     deadline = time.monotonic() + timeout_s
     while time.monotonic() < deadline:

@@ -11,7 +11,7 @@ import sys
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 import msgspec
 from msgspec.structs import replace
@@ -28,11 +28,7 @@ class _Numbered(Protocol):
     def number(self) -> int: ...
 
 
-RequestT = TypeVar("RequestT", bound=msgspec.Struct)
-ReplyT = TypeVar("ReplyT", bound=_Numbered)
-
-
-class HelperProcess(Generic[RequestT, ReplyT]):
+class HelperProcess[RequestT: msgspec.Struct, ReplyT: _Numbered]:
     """Starts a module in the calling thread's network namespace. Its methods belong to one thread."""
 
     def __init__(

@@ -118,7 +118,7 @@ spec:
             volumes: [{name: code, configMap: {name: fragile-storefront-code}}]
             containers:
               - name: storefront
-                image: python:3.11.2-slim
+                image: python:3.15.1-slim
                 command: [python, /code/storefront.py]
                 env: [{name: FALLBACK, value: "no"}]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
@@ -141,7 +141,7 @@ spec:
             volumes: [{name: code, configMap: {name: fragile-storefront-code}}]
             containers:
               - name: recommender
-                image: python:3.11.2-slim
+                image: python:3.15.1-slim
                 command: [python, /code/recommender.py]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
                 volumeMounts: [{name: code, mountPath: /code}]

@@ -145,7 +145,7 @@ spec:
             volumes: [{name: code, configMap: {name: retried-payments-code}}]
             containers:
               - name: checkout
-                image: python:3.11.2-slim
+                image: python:3.15.1-slim
                 command: [python, /code/checkout.py]
                 env: [{name: IDEMPOTENT, value: "no"}]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
@@ -168,7 +168,7 @@ spec:
             volumes: [{name: code, configMap: {name: retried-payments-code}}]
             containers:
               - name: bank
-                image: python:3.11.2-slim
+                image: python:3.15.1-slim
                 command: [python, /code/bank.py]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
                 volumeMounts: [{name: code, mountPath: /code}]

@@ -138,7 +138,7 @@ spec:
             volumes: [{name: code, configMap: {name: stormy-catalog-code}}]
             containers:
               - name: catalog
-                image: python:3.11.2-slim
+                image: python:3.15.1-slim
                 command: [python, /code/catalog.py]
                 env: [{name: RETRIES, value: eager}]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
@@ -161,7 +161,7 @@ spec:
             volumes: [{name: code, configMap: {name: stormy-catalog-code}}]
             containers:
               - name: stock
-                image: python:3.11.2-slim
+                image: python:3.15.1-slim
                 command: [python, /code/stock.py]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
                 volumeMounts: [{name: code, mountPath: /code}]

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from faultlab_cli.cluster.kube import STRICT, Document, Kube, Resource
 from faultlab_cli.errors import CliError
@@ -20,7 +20,6 @@ from faultlab_kube.objects import get_status
 from faultlab_pytest.errors import FaultlabError, WaitFailed, translate_errors
 from faultlab_pytest.readiness import has_condition, is_ready
 
-T = TypeVar("T")
 Manifest = str | Path | Mapping[str, Any]
 TIMEOUT_S = 30.0
 _POLL_S = 0.05
@@ -209,7 +208,7 @@ class Cluster:
             check_fields(document, IDENTITY_FIELDS, source)
         return documents
 
-    def _retry_with_discovery(self, function: Callable[..., T], *arguments: Any) -> T:
+    def _retry_with_discovery[T](self, function: Callable[..., T], *arguments: Any) -> T:
         """Calls the function, and retries with fresh discovery, since the test may have added a CRD."""
         try:
             return function(*arguments)

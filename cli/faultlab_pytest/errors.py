@@ -2,14 +2,10 @@
 
 import functools
 from collections.abc import Callable
-from typing import ParamSpec, TypeVar
 
 from faultlab_cli.errors import CliError
 from faultlab_embedded.world.errors import WorldError
 from faultlab_kube.errors import InputError
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 
 class FaultlabError(Exception):
@@ -20,7 +16,7 @@ class WaitFailed(AssertionError):
     """What a test waited for did not happen. The message shows the last state that was seen."""
 
 
-def translate_errors(function: Callable[P, R]) -> Callable[P, R]:
+def translate_errors[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     """Decorates a function to raise the lab's errors as FaultlabError, with a traceback that ends in the
     test.
     """

@@ -17,7 +17,7 @@ STOP = b"s"
 KILL = b"k"
 
 
-def _signal_group(program: "subprocess.Popen[bytes]", *, kill: bool) -> None:
+def _signal_group(program: subprocess.Popen[bytes], *, kill: bool) -> None:
     """Sends SIGKILL or SIGTERM to the program's process group. On Windows, always kills the program."""
     if sys.platform == "win32":
         program.kill()
@@ -26,7 +26,7 @@ def _signal_group(program: "subprocess.Popen[bytes]", *, kill: bool) -> None:
         os.killpg(program.pid, signal.SIGKILL if kill else signal.SIGTERM)
 
 
-def _watch_stdin(program: "subprocess.Popen[bytes]", grace_s: float) -> None:
+def _watch_stdin(program: subprocess.Popen[bytes], grace_s: float) -> None:
     """Waits for a byte or the end of stdin, then ends the program's group: at once for `KILL`, and otherwise
     with SIGTERM and a grace period first.
     """

@@ -4,8 +4,6 @@ Every pytest run in an environment with Faultlab imports this module, so it impo
 and adds no hook to tests that do not use its fixtures.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

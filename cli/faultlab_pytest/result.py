@@ -157,7 +157,7 @@ class FailureExplainer:
         self._results = results
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_call(self) -> Generator[None, Any, None]:
+    def pytest_runtest_call(self) -> Generator[None, Any]:
         """Adds each run's result as a note to the test's AssertionError, unless the message quotes it."""
         outcome = yield
         error = outcome.excinfo[1] if outcome.excinfo else None

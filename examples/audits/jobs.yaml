@@ -30,7 +30,7 @@ spec:
             volumes: [{name: code, configMap: {name: jobs-code}}]
             containers:
               - name: queue
-                image: python:3.11-slim
+                image: python:3.15-slim
                 command: [python, /code/broker.py]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
                 volumeMounts: [{name: code, mountPath: /code}]
@@ -52,7 +52,7 @@ spec:
             volumes: [{name: code, configMap: {name: jobs-code}}]
             containers:
               - name: worker
-                image: python:3.11-slim
+                image: python:3.15-slim
                 command: [python, /code/worker.py]
                 env: [{name: ACK, value: early}]
                 volumeMounts: [{name: code, mountPath: /code}]

@@ -30,7 +30,7 @@ spec:
             volumes: [{name: code, configMap: {name: payments-code}}]
             containers:
               - name: shop
-                image: python:3.11-slim
+                image: python:3.15-slim
                 command: [python, /code/shop.py]
                 env: [{name: IDEMPOTENT, value: "no"}]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
@@ -53,7 +53,7 @@ spec:
             volumes: [{name: code, configMap: {name: payments-code}}]
             containers:
               - name: bank
-                image: python:3.11-slim
+                image: python:3.15-slim
                 command: [python, /code/bank.py]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
                 volumeMounts: [{name: code, mountPath: /code}]

@@ -11,7 +11,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: web
-          image: python:3.11-slim
+          image: python:3.15-slim
           command: [python, /app/shop.py]
           env:
             - {name: CACHE_TIMEOUT_S, value: "0.1"} # A silent cache counts as a miss.

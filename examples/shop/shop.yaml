@@ -157,7 +157,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: web
-          image: python:3.11-slim
+          image: python:3.15-slim
           command: [python, /app/shop.py]
           ports: [{name: http, containerPort: 8080}]
           resources: {requests: {cpu: 100m, memory: 32Mi}}

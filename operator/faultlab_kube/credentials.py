@@ -253,8 +253,8 @@ def create_ssl_context(
     except (OSError, ValueError) as error:
         source = cluster.get("certificate-authority") or "certificate-authority-data"
         raise ValueError(f"{source}: {error}") from error
-    # Verify as kubectl does. Python 3.13's strict mode rejects the certificates of older EKS clusters (no key
-    # identifiers) and of MicroK8s (no key usage); before 3.13, an intermediate authority was not enough.
+    # Verify as kubectl does. Python's strict mode rejects the certificates of older EKS clusters (no key
+    # identifiers) and of MicroK8s (no key usage).
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if user.get("client-certificate") or user.get("client-certificate-data"):

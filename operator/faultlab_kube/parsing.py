@@ -95,7 +95,7 @@ def compose(text: str) -> list[yaml.Node]:
     try:
         _check_expansion(text, "")
         nodes = list(yaml.compose_all(text, _Loader))
-    except (yaml.YAMLError, InputError):
+    except yaml.YAMLError, InputError:
         return []
     return [node for node in nodes if node.tag != "tag:yaml.org,2002:null"]
 

@@ -25,9 +25,9 @@ class Services:
     clock: Clock
     cache: Cache
     """The lab's custom resources, all Namespaces, and the StatefulSets and Pods that concern the lab."""
-    kube: "KubeClient"
-    members: "MembersHub"
-    loads: "LoadsHub"
+    kube: KubeClient
+    members: MembersHub
+    loads: LoadsHub
     http: aiohttp.ClientSession
     """The session for requests to members, loads and agents. No credentials of the API server go with it."""
     wake: Callable[[Key, float], None]

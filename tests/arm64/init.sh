@@ -1,6 +1,6 @@
 #!/usr/bin/busybox sh
 # The emulated machine's first program. machine.py appends the call of pytest.
-export PATH=/usr/bin:/usr/sbin:/busybox HOME=/tmp PYTHONPATH=/lab/chaos:/lab/workloads COLUMNS=140
+export PATH=/opt/python/bin:/usr/bin:/usr/sbin:/busybox HOME=/tmp PYTHONPATH=/lab/chaos:/lab/workloads COLUMNS=140
 export ETCD_UNSUPPORTED_ARCH=arm64  # Before 3.5, etcd starts on arm64 only with this.
 busybox mkdir -p /busybox /proc /sys /dev /tmp /etc
 /usr/bin/busybox --install -s /busybox

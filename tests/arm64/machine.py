@@ -1,11 +1,12 @@
 """Runs the injectors' tests on an arm64 Linux kernel under QEMU: `make test-arm64`.
 
-The machine has no disk and no network. Its files are Debian's arm64 packages and wheels for aarch64, fetched
-once into a cache, and the agent's sources as they are now. Its clock counts instructions, so the tests see
-the same timing however slow or busy the host is. None of this needs root.
+The machine has no disk and no network. Its files are Debian's arm64 packages, conda-forge's Python and wheels
+for aarch64, fetched once into a cache, and the agent's sources as they are now. Its clock counts
+instructions, so the tests see the same timing however slow or busy the host is. None of this needs root.
 """
 
 import argparse
+import asyncio
 import compileall
 import hashlib
 import importlib.metadata
@@ -17,9 +18,12 @@ import signal
 import stat
 import subprocess
 import sys
+import sysconfig
 import tempfile
 from pathlib import Path
 from typing import BinaryIO
+
+import rattler
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
@@ -29,8 +33,9 @@ UNAVAILABLE = 77
 
 QEMU = "qemu-system-aarch64"
 KERNEL = "linux-image-cloud-arm64"
-PACKAGES = ("busybox-static", "python3", "python3-async-timeout", "redis-tools", "etcd-server", "util-linux")
-"""Under Python 3.11.2 redis needs async-timeout, but pip goes by the version of this Python."""
+PACKAGES = ("busybox-static", "redis-tools", "etcd-server", "util-linux")
+PYTHON = sysconfig.get_python_version()
+PYTHON_PREFIX = "opt/python"
 WHEELS = ("msgspec", "psutil", "pyroute2", "pytest", "pytest-timeout", "redis")
 SOURCES = (
     "chaos/faultlab_chaos",
@@ -106,19 +111,40 @@ def _fetch_packages(work: Path, root: Path, kernel: str) -> None:
     _unpack(next(work.glob("linux-image-*.deb")), work, "./boot")
 
 
+async def _fetch_python(work: Path, root: Path) -> None:
+    """Installs conda-forge's build, as Debian's Python is older than the lab's."""
+    platform = rattler.Subdir("linux-aarch64")
+    records = await rattler.solve(
+        ["conda-forge"],
+        [f"python {PYTHON}.*", "python-gil"],
+        platforms=[platform, "noarch"],
+        virtual_packages=[
+            rattler.GenericVirtualPackage(rattler.PackageName(name), rattler.Version(version), "0")
+            for name, version in (("__glibc", "2.36"), ("__linux", "6.1"), ("__unix", "0"))
+        ],
+    )
+    prefix = root / PYTHON_PREFIX
+    await rattler.install(
+        records,
+        prefix,
+        platform=platform,
+        alternative_target_prefix=Path("/", PYTHON_PREFIX),
+        cache_dir=work / "conda",
+        show_progress=False,
+    )
+    for unused in ("include", "share"):
+        shutil.rmtree(prefix / unused)
+
+
 def _fetch_wheels(root: Path, pins: list[str]) -> None:
-    version = (root / "usr/bin/python3").readlink().name.removeprefix("python")
     platforms = [f"--platform=manylinux{tag}_aarch64" for tag in ("2014", "_2_28")]
-    target = root / "usr/lib/python3/dist-packages"
+    target = root / PYTHON_PREFIX / f"lib/python{PYTHON}/site-packages"
     pip = (sys.executable, "-m", "pip", "install", "--no-compile", "--only-binary=:all:")
-    _run(*pip, *platforms, f"--python-version={version}", f"--target={target}", *pins)
+    _run(*pip, *platforms, f"--target={target}", *pins)
 
 
 def _compile(folder: Path) -> None:
-    """Compiles the sources here.
-
-    That saves the emulated machine minutes, if its Python has the same version.
-    """
+    """Compiles the sources here, which saves the emulated machine minutes."""
     compileall.compile_dir(folder, quiet=2, invalidation_mode=py_compile.PycInvalidationMode.UNCHECKED_HASH)
 
 
@@ -143,7 +169,7 @@ def _pack(root: Path, archive: BinaryIO) -> None:
 def cached_system(kernel: str) -> Path:
     """Returns a folder with the files `kernel` and `root.cpio`. Raises Unavailable."""
     pins = [f"{name}=={importlib.metadata.version(name)}" for name in WHEELS]
-    system = CACHE / hashlib.sha256(repr((kernel, PACKAGES, pins)).encode()).hexdigest()[:16]
+    system = CACHE / hashlib.sha256(repr((kernel, PACKAGES, PYTHON, pins)).encode()).hexdigest()[:16]
     if system.exists():
         return system
     if not shutil.which("apt-get"):
@@ -154,8 +180,9 @@ def cached_system(kernel: str) -> Path:
         work = Path(name)
         root, made = work / "root", work / "made"
         _fetch_packages(work, root, kernel)
+        asyncio.run(_fetch_python(work, root))
         _fetch_wheels(root, pins)
-        _compile(root / "usr/lib")
+        _compile(root / PYTHON_PREFIX / f"lib/python{PYTHON}")
         made.mkdir()
         next(work.glob("boot/vmlinuz-*")).rename(made / "kernel")
         with open(made / "root.cpio", "wb") as archive:

@@ -14,7 +14,7 @@ import threading
 import time
 
 ROLE, TRIES, POOL_SIZE = os.environ["ROLE"], 3, 4
-pool: "queue.Queue[http.client.HTTPConnection]" = queue.Queue()
+pool: queue.Queue[http.client.HTTPConnection] = queue.Queue()
 charges: list[None] = []
 
 
@@ -38,7 +38,7 @@ def call(method: str, path: str) -> tuple[int, bytes]:
         connection.request(method, path)
         response = connection.getresponse()
         return response.status, response.read()
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         connection.close()
         return 502, b""
     finally:

@@ -14,7 +14,7 @@ WEB = "mkdir /tmp/notes; echo $NOTE > /tmp/notes/first; exec python -m http.serv
 
 def build_service(script: str, **fields: object) -> dict:
     return {
-        "image": "python:3.11-slim",
+        "image": "python:3.15-slim",
         "command": ["sh", "-c", script.replace("$", "$$")],
         "volumes": ["starts:/starts"],
         "stop_grace_period": "1s",

@@ -25,7 +25,7 @@ MIGRATION = (
 @pytest.mark.timeout(600)
 def test_a_service_that_needs_its_tables_starts_only_with_the_setup(world_lab: Lab, tmp_path: Path) -> None:
     web = {
-        "image": "python:3.11-slim",
+        "image": "python:3.15-slim",
         "command": ["python", "-c", WEB],
         "ports": ["8000:8000"],
         "volumes": ["data:/data"],

@@ -32,7 +32,7 @@ def deployment(name: str, replicas: int) -> Document:
     labels = {"app": name, "part-of": "shop"}
     container = {
         "name": "main",
-        "image": "python:3.11-slim",
+        "image": "python:3.15-slim",
         "command": ["python", "-c", SERVER],
         "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1},
     }

@@ -19,7 +19,7 @@ from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 Document = dict[str, Any]
-API, IMAGE, NAME = "faultlab.dev/v1alpha1", "python:3.11-slim", "payments.example.test"
+API, IMAGE, NAME = "faultlab.dev/v1alpha1", "python:3.15-slim", "payments.example.test"
 SYSTEM = {"kind": "ExistingSystem", "name": "shop"}
 SHOP = {"labels": {"app": "shop"}}
 SERVER = """

@@ -20,7 +20,7 @@ def build_objects(name: str, replicas: int, **fields: Any) -> list[Document]:
     labels = {"app": name}
     container = {
         "name": "python",
-        "image": "python:3.11-slim",
+        "image": "python:3.15-slim",
         "command": ["python", "-uc", Path(__file__).with_name("data_holder.py").read_text(), name],
         "ports": [{"name": "http", "containerPort": 8080}],
         "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 2, "timeoutSeconds": 5},

@@ -1,7 +1,5 @@
 """What docs/embedded.md says of kubectl, tried with the kubectl of this machine against a world that runs."""
 
-from __future__ import annotations
-
 import functools
 import json
 import os

@@ -73,7 +73,7 @@ class Visitor(HttpUser):
 """
 CONTAINER = {
     "name": "web",
-    "image": "python:3.11-slim",
+    "image": "python:3.15-slim",
     "command": ["python", "-c", SERVER],
     "args": ["--password", "Mk7Argument", "mysqladmin ping -pMk7Script"],
     "env": [

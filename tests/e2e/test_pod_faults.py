@@ -19,7 +19,7 @@ Object = dict[str, Any]
 def pod(app: str) -> Object:
     container = {
         "name": app,
-        "image": "python:3.11-slim",
+        "image": "python:3.15-slim",
         "command": ["python", "-m", "http.server", "8080", "--directory", "/usr/share"],
         "ports": [{"containerPort": 8080}],
         "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1},

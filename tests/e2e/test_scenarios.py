@@ -214,7 +214,7 @@ def test_a_scenario_on_offer_ends_in_pass_with_proof(
                 }
                 _assert_locust_agrees_with_the_history(tmp_path / "out", backends)
         SHOWS.get(scenario.stem, lambda _: None)(verdict)
-    except (AssertionError, subprocess.TimeoutExpired):
+    except AssertionError, subprocess.TimeoutExpired:
         record_property("failure", _kind_of_failure(tmp_path / "out" / "verdict.json"))
         raise
 

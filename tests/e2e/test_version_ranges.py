@@ -16,11 +16,12 @@ UV = Path(sys.executable).with_name("uv")
 LOCK = ROOT / "requirements-dev.lock"
 ONLY_WHEELS = ("--only-binary", ":all:", "--no-binary", "etcd3,pysyncobj")
 """Those two have no wheel, but are pure Python."""
-MACS = [
-    (platform, python, "15.0" if python == "3.15" else "14.0")
-    for platform in ("x86_64-apple-darwin", "aarch64-apple-darwin")
-    for python in ("3.11", "3.12", "3.13", "3.14", "3.15")
-]
+MACS = ("x86_64-apple-darwin", "aarch64-apple-darwin")
+
+
+@pytest.fixture(autouse=True)
+def oldest_macos(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("MACOSX_DEPLOYMENT_TARGET", "15.0")
 
 
 @pytest.fixture
@@ -47,9 +48,9 @@ def run(*command: object) -> str:
     return ended.stdout
 
 
-def resolve(platform: str, python: str, *options: object) -> set[str]:
+def resolve(platform: str, *options: object) -> set[str]:
     """Returns the versions that an installation on that platform would choose, as `name==version`."""
-    target = ("--python-platform", platform, "--python-version", python)
+    target = ("--python-platform", platform, "--python", sys.executable)
     return find_pins(run(UV, "pip", "compile", "pyproject.toml", *target, *options))
 
 
@@ -57,32 +58,19 @@ def find_pins(text: str) -> set[str]:
     return set(re.findall(r"^[\w.-]+==\S+", text, re.M))
 
 
-@pytest.mark.parametrize(
-    ("platform", "python", "macos"),
-    [
-        pytest.param(
-            *target, marks=pytest.mark.extended if target[1] in ("3.11", "3.14") else pytest.mark.soak
-        )
-        for target in (*MACS, ("x86_64-manylinux_2_28", "3.11", "14.0"))
-    ],
-)
-def test_the_lock_has_every_package_with_a_wheel(
-    monkeypatch: pytest.MonkeyPatch, platform: str, python: str, macos: str
-) -> None:
-    monkeypatch.setenv("MACOSX_DEPLOYMENT_TARGET", macos)
-    chosen = resolve(platform, python, "--extra", "dev", "--constraint", LOCK.name, *ONLY_WHEELS)
+@pytest.mark.extended
+@pytest.mark.parametrize("platform", [*MACS, "x86_64-manylinux_2_28"])
+def test_the_lock_has_every_package_with_a_wheel(platform: str) -> None:
+    chosen = resolve(platform, "--extra", "dev", "--constraint", LOCK.name, *ONLY_WHEELS)
     assert chosen
     assert chosen <= find_pins(LOCK.read_text()), "make lock"
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize(("platform", "python", "macos"), MACS)
-def test_the_newest_versions_allowed_have_wheels_for_macos(
-    monkeypatch: pytest.MonkeyPatch, platform: str, python: str, macos: str
-) -> None:
+@pytest.mark.parametrize("platform", MACS)
+def test_the_newest_versions_allowed_have_wheels_for_macos(platform: str) -> None:
     """pipx and pip know no lock. A package that drops a Mac needs an upper bound for it in pyproject.toml."""
-    monkeypatch.setenv("MACOSX_DEPLOYMENT_TARGET", macos)
-    assert resolve(platform, python) == resolve(platform, python, *ONLY_WHEELS)
+    assert resolve(platform) == resolve(platform, *ONLY_WHEELS)
 
 
 @pytest.mark.soak

@@ -4,8 +4,6 @@ A module there has CONVERSATIONS, and where it needs them CRDS (installed before
 DECLARED.
 """
 
-from __future__ import annotations
-
 import importlib
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Removes from responses what may differ between two servers, and finds what still differs."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Both servers, started once for a session, and the differences that the conversations have found so far."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack

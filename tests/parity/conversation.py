@@ -5,8 +5,6 @@ others begin with a slash and are taken as they are. In paths and bodies `${ns}`
 what an earlier step saved from its answer (each server's own).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

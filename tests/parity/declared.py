@@ -1,7 +1,5 @@
 """Differences that stay, each with its reason, and how precisely they are recognised."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """What people type, given to kubectl against both API servers: exit code, output and errors are compared."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

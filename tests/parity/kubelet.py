@@ -4,8 +4,6 @@
 embedded node to it, and `make test-kind` holds kind to it.
 """
 
-from __future__ import annotations
-
 import difflib
 import json
 import re

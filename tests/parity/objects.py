@@ -1,7 +1,5 @@
 """Objects that conversations send."""
 
-from __future__ import annotations
-
 from typing import Any
 
 Object = dict[str, Any]

@@ -1,7 +1,5 @@
 """Sends a conversation to both servers and compares their responses."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator, Mapping, Sequence

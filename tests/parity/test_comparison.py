@@ -1,7 +1,5 @@
 """The comparison itself: what it sees, what it overlooks on purpose, what a declaration covers."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """kubectl does and says the same to both API servers, command by command."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

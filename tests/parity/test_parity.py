@@ -4,8 +4,6 @@ What may differ (uids, times, versions, generated names) is removed first; what 
 declared next to the conversations, and listed in docs/contributing/parity.md.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The two servers: the embedded API with its controllers in a thread, and a real one."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

@@ -22,5 +22,5 @@ def _git(*arguments: str) -> str | None:
     command = ["git", *arguments]
     try:
         return subprocess.check_output(command, cwd=ROOT, text=True, stderr=subprocess.DEVNULL).strip()
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return None

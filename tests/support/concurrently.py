@@ -2,12 +2,9 @@
 
 from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
-
-Case = TypeVar("Case")
 
 
-def concurrently(check: Callable[[Case], object], cases: Collection[Case]) -> None:
+def concurrently[Case](check: Callable[[Case], object], cases: Collection[Case]) -> None:
     """Calls `check` with each case, in a thread each. Raises the first case's failure, and names the case."""
     with ThreadPoolExecutor(len(cases)) as threads:
         running = [(case, threads.submit(check, case)) for case in cases]

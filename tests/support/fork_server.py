@@ -43,7 +43,7 @@ class Process:
             self._status.settimeout(timeout)
             try:
                 self.returncode = int(self._status.recv(16))
-            except (TimeoutError, BlockingIOError):
+            except TimeoutError, BlockingIOError:
                 raise subprocess.TimeoutExpired(f"process {self.pid}", timeout or 0) from None
             self._status.close()
         return self.returncode

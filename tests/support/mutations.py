@@ -1,11 +1,8 @@
 """Hypothesis strategies that corrupt valid bytes, split them into chunks, or reorder items."""
 
 from collections.abc import Sequence
-from typing import TypeVar
 
 from hypothesis import strategies as st
-
-_T = TypeVar("_T")
 
 
 @st.composite
@@ -42,6 +39,6 @@ def cut(draw: st.DrawFn, data: bytes) -> list[bytes]:
 
 
 @st.composite
-def shuffled_and_repeated(draw: st.DrawFn, items: Sequence[_T]) -> list[_T]:
+def shuffled_and_repeated[T](draw: st.DrawFn, items: Sequence[T]) -> list[T]:
     """Some of the items, some twice, in any order."""
     return draw(st.lists(st.sampled_from(items), max_size=2 * len(items)))

@@ -105,5 +105,5 @@ def _read_source(probe: Callable[[], Any], holds: Callable[[Any], object]) -> st
     condition = probe if holds is bool else holds
     try:
         return inspect.getsource(condition).strip()
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return repr(condition)

@@ -37,7 +37,7 @@ class VirtualTime(ManualClock):
 
 def use_virtual_time(
     loop: asyncio.AbstractEventLoop,
-    monkeypatch: "pytest.MonkeyPatch",
+    monkeypatch: pytest.MonkeyPatch,
     *,
     has_sockets: bool = True,
     default_within_s: float = 10.0,

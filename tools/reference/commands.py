@@ -133,10 +133,10 @@ def _format_names(parameter: Parameter) -> str:
 
 
 def _placeholder(parameter: Parameter) -> str:
-    kind = type(parameter.type).__name__
-    if "Int" in kind or "Float" in kind:
+    kind = parameter.type_descriptor
+    if kind.item_type in (int, float):
         return "N"
-    return "PATH" if "Path" in kind else max(parameter.opts, key=len).lstrip("-").upper()
+    return "PATH" if kind.is_path else max(parameter.opts, key=len).lstrip("-").upper()
 
 
 def _default(parameter: Parameter) -> str:
@@ -155,10 +155,10 @@ def _default(parameter: Parameter) -> str:
 
 def _describe_parameter(command: Command, parameter: Parameter) -> str:
     lines = [text(help_of(command, parameter))]
-    choices = [getattr(choice, "value", choice) for choice in getattr(parameter.type, "choices", ())]
+    choices = [getattr(choice, "value", choice) for choice in parameter.type_descriptor.choices or ()]
     if choices and choices != _OUTPUT_FORMATS:
         lines.append(f"One of {', '.join(map(code, choices))}.")
-    limits = {label: getattr(parameter.type, bound, None) for label, bound in _BOUNDS}
+    limits = {label: getattr(parameter, bound) for label, bound in _BOUNDS}
     if stated := [f"{label} {limit:,.15g}" for label, limit in limits.items() if _is_notable(limit)]:
         lines.append(f"*Limits:* {', '.join(stated)}.")
     if parameter.multiple and "repeat" not in lines[0].lower():

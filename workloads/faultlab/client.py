@@ -15,7 +15,7 @@ Keys are strings, and values are integers of up to 53 bits.
 
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterable, Awaitable, Iterable, Sequence
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 __all__ = [
     "BaseClient",
@@ -27,11 +27,10 @@ __all__ = [
     "Step",
 ]
 
-_T = TypeVar("_T")
-_Result: TypeAlias = _T | Awaitable[_T]
-_Many: TypeAlias = Iterable[_T] | AsyncIterable[_T] | Awaitable[Iterable[_T]]
+type _Result[T] = T | Awaitable[T]
+type _Many[T] = Iterable[T] | AsyncIterable[T] | Awaitable[Iterable[T]]
 
-Step: TypeAlias = Sequence[Any]
+type Step = Sequence[Any]
 """`["append", key, value]`, or `["r", key, None]`, whose result is `["r", key, values]`."""
 
 

@@ -20,7 +20,7 @@ class Intervals:
                 self._lasts.append(last)
 
     @classmethod
-    def from_values(cls, values: Iterable[int]) -> "Intervals":
+    def from_values(cls, values: Iterable[int]) -> Intervals:
         """Builds the set from values in any order, which may repeat."""
         ordered = sorted(values)
         gaps = [(before, after) for before, after in pairwise(ordered) if after - before > 1]
@@ -65,13 +65,13 @@ class Intervals:
         for first, last in zip(self._firsts, self._lasts, strict=True):
             yield from range(first, last + 1)
 
-    def __or__(self, other: "Intervals") -> "Intervals":
+    def __or__(self, other: Intervals) -> Intervals:
         return Intervals(sorted(self.ranges() + other.ranges()))
 
-    def __and__(self, other: "Intervals") -> "Intervals":
+    def __and__(self, other: Intervals) -> Intervals:
         return self - (self - other)
 
-    def __sub__(self, other: "Intervals") -> "Intervals":
+    def __sub__(self, other: Intervals) -> Intervals:
         remaining: list[tuple[int, int]] = []
         for first, last in zip(self._firsts, self._lasts, strict=True):
             next_value = first

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from importlib import import_module
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -30,8 +30,6 @@ from faultlab.runtime.errors import ConfigError, MemberError
 from faultlab.systems import HOSTED
 
 _MAX_CONFIG_BYTES = 1024 * 1024
-
-ConfigT = TypeVar("ConfigT")
 
 
 class Program(NamedTuple):
@@ -314,7 +312,7 @@ PROGRAMS: Final = {
 }
 
 
-def read_config(path: Path, kind: type[ConfigT], system_description: str) -> ConfigT:
+def read_config[ConfigT](path: Path, kind: type[ConfigT], system_description: str) -> ConfigT:
     """Decodes the JSON file at `path` as `kind`. Raises ConfigError, which mentions `system_description`."""
     try:
         if path.stat().st_size > _MAX_CONFIG_BYTES:

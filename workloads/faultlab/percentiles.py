@@ -1,12 +1,9 @@
 """The lab's one definition of a percentile."""
 
 from collections.abc import Sequence
-from typing import TypeVar
-
-_Number = TypeVar("_Number", int, float)
 
 
-def percentile(ordered: Sequence[_Number], percent: int) -> _Number:
+def percentile[Number: (int, float)](ordered: Sequence[Number], percent: int) -> Number:
     """Returns the smallest value that `percent` of the values do not exceed (the nearest-rank method).
 
     The values must be sorted, there must be at least one, and `percent` is from 1 to 100.

@@ -180,7 +180,7 @@ class ContainerFinder:
                 state = msgspec.json.decode(
                     (root / container_id / "state.json").read_bytes(), type=_LabelledState
                 )
-            except (OSError, msgspec.DecodeError):
+            except OSError, msgspec.DecodeError:
                 continue
             return dict(label.partition("=")[::2] for label in state.config.labels or ())
         return None
@@ -223,7 +223,7 @@ class ContainerFinder:
                 if path.stat().st_ino != inode:
                     continue
                 namespace = NetworkNamespace(path)
-            except (OSError, NamespaceRefused):
+            except OSError, NamespaceRefused:
                 continue
             if namespace.inode == inode:
                 return namespace
@@ -244,7 +244,7 @@ class ContainerFinder:
                 state = msgspec.json.decode(
                     (root / container_id / "state.json").read_bytes(), type=_RuncState
                 )
-            except (OSError, msgspec.DecodeError):
+            except OSError, msgspec.DecodeError:
                 continue  # Not here, or being written: the runtime renames a whole file into place.
             start_ticks = self._read_start_ticks(state.init_process_pid)
             if start_ticks is not None and state.init_process_start in (0, start_ticks):

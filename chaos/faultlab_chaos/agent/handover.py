@@ -71,7 +71,7 @@ class ApiServer:
         daemon_set: str,
         environment: Mapping[str, str] | None = None,
         service_account_dir: Path = SERVICE_ACCOUNT_DIR,
-    ) -> "ApiServer":
+    ) -> ApiServer:
         """Reads the environment variables that kubelet sets. Outside a pod, the result's `url` is empty."""
         variables = os.environ if environment is None else environment
         host = variables.get("KUBERNETES_SERVICE_HOST", "")

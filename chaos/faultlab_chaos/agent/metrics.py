@@ -70,7 +70,7 @@ class Metrics:
         registry.register(self)
         return generate_latest(registry)
 
-    def collect(self) -> Iterator["Metric"]:
+    def collect(self) -> Iterator[Metric]:
         """Yields the metrics for prometheus_client: active injections by type, failed injections, the
         durations of apply requests, and responses by status code.
         """
@@ -107,6 +107,6 @@ class Metrics:
             requests.add_metric([str(code)], number)
         yield requests
 
-    def describe(self) -> Iterable["Metric"]:
+    def describe(self) -> Iterable[Metric]:
         """Implements the registration hook of prometheus_client's collectors."""
         return ()

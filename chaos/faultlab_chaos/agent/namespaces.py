@@ -11,12 +11,10 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 from types import TracebackType
-from typing import Final, TypeVar
+from typing import Final
 
 from faultlab_chaos.errors import NamespaceRefused
 from faultlab_chaos.linux_calls import CLONE_NEWNET, setns, unshare
-
-T = TypeVar("T")
 
 _EXIT_STUCK_IN_NAMESPACE: Final = 70
 
@@ -33,7 +31,7 @@ class NetworkNamespace:
         self.inode = os.fstat(self.descriptor).st_ino
         """Identifies the namespace for as long as it exists."""
 
-    def __enter__(self) -> "NetworkNamespace":
+    def __enter__(self) -> NetworkNamespace:
         return self
 
     def __exit__(
@@ -44,7 +42,7 @@ class NetworkNamespace:
     def close(self) -> None:
         os.close(self.descriptor)
 
-    def run(self, work: Callable[[], T]) -> T:
+    def run[T](self, work: Callable[[], T]) -> T:
         """Runs `work` inside the namespace on the calling thread, and always switches the thread back.
 
         Raises NamespaceRefused if the kernel does not let this process enter. If the thread cannot switch

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from aiohttp import web
@@ -54,7 +54,6 @@ _SWEEP_PERIOD_S: Final = 1.0
 _PUBLIC_PATHS: Final = frozenset({"/healthz", "/metrics"})
 _INJECTION_DECODER: Final[msgspec.json.Decoder[AnyInjection]] = msgspec.json.Decoder(AnyInjection)
 
-T = TypeVar("T")
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
@@ -271,12 +270,12 @@ class Agent:
         """Responds with the results of the node's capability checks, starting the checks if necessary."""
         return _make_json_response(await asyncio.shield(self._start_capability_checks()))
 
-    async def _run_in_injection_thread(self, work: Callable[[], T]) -> T:
+    async def _run_in_injection_thread[T](self, work: Callable[[], T]) -> T:
         """Returns the result of `work`, run in the single thread that calls all injectors."""
         return await asyncio.get_running_loop().run_in_executor(self._injection_thread, work)
 
 
-def _post(path: str, kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]) -> web.RouteDef:
+def _post[T](path: str, kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]) -> web.RouteDef:
     """Returns a route that decodes the JSON body as `kind`, calls `serve`, and responds with its result."""
 
     async def handle(request: web.Request) -> web.Response:
@@ -285,7 +284,7 @@ def _post(path: str, kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struc
     return web.post(path, handle)
 
 
-def _in_thread(
+def _in_thread[T](
     work: Callable[[T], msgspec.Struct], pool: ThreadPoolExecutor | None = None
 ) -> Callable[[T], Awaitable[msgspec.Struct]]:
     """Returns a function that runs the blocking `work` in `pool`, or else in the shared thread pool."""

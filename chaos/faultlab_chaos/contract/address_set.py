@@ -41,7 +41,7 @@ class AddressSet:
         self._firsts = [first for first, _ in merged]
 
     @classmethod
-    def of(cls, networks: Iterable[str]) -> "AddressSet":
+    def of(cls, networks: Iterable[str]) -> AddressSet:
         """Builds a set from addresses and ranges such as `10.0.0.0/8`.
 
         Raises ValueError for anything else.
@@ -49,7 +49,7 @@ class AddressSet:
         return cls(map(_parse_interval, networks))
 
     @classmethod
-    def from_intervals(cls, intervals: Iterable[tuple[bytes, bytes]]) -> "AddressSet":
+    def from_intervals(cls, intervals: Iterable[tuple[bytes, bytes]]) -> AddressSet:
         """Builds a set from (first, last) pairs of packed addresses, as `intervals` yields them."""
         return cls((_to_number(first), _to_number(last)) for first, last in intervals)
 
@@ -61,13 +61,13 @@ class AddressSet:
         index = bisect_right(self._firsts, number) - 1
         return index >= 0 and number <= self._intervals[index][1]
 
-    def __or__(self, other: "AddressSet") -> "AddressSet":
+    def __or__(self, other: AddressSet) -> AddressSet:
         return AddressSet([*self._intervals, *other._intervals])
 
-    def __and__(self, other: "AddressSet") -> "AddressSet":
+    def __and__(self, other: AddressSet) -> AddressSet:
         return self - (self - other)
 
-    def __sub__(self, other: "AddressSet") -> "AddressSet":
+    def __sub__(self, other: AddressSet) -> AddressSet:
         remaining: list[tuple[int, int]] = []
         for first, last in self._intervals:
             start = first

@@ -1,6 +1,6 @@
 """The effects that a network fault can have on packets. Chances are between 0 and 1."""
 
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import msgspec
 
@@ -10,9 +10,9 @@ MAX_RATE_BITS_PER_S: Final = 1_000_000_000
 ESTABLISHED_COUNTER: Final = "established"
 """The name under which the connections that `Reset.idle` ended are counted, beside the effects' packets."""
 
-Chance: TypeAlias = Annotated[float, msgspec.Meta(ge=0, le=1)]
-Milliseconds: TypeAlias = Annotated[float, msgspec.Meta(ge=0, le=MAX_DELAY_MS)]
-Port: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=65_535)]
+type Chance = Annotated[float, msgspec.Meta(ge=0, le=1)]
+type Milliseconds = Annotated[float, msgspec.Meta(ge=0, le=MAX_DELAY_MS)]
+type Port = Annotated[int, msgspec.Meta(ge=1, le=65_535)]
 
 
 class _Effect(msgspec.Struct, frozen=True, rename="camel", tag_field="effect", tag=str.lower):
@@ -85,4 +85,4 @@ class Reorder(_Effect, frozen=True):
     by_ms: Milliseconds = 10
 
 
-Effect: TypeAlias = Loss | Corrupt | Duplicate | Reset | Dns | Rate | Delay | Reorder
+type Effect = Loss | Corrupt | Duplicate | Reset | Dns | Rate | Delay | Reorder

@@ -13,12 +13,12 @@ it; `both`. Bad input raises `GrudgeError`, whose message says what to write ins
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from faultlab_chaos.contract.errors import GrudgeError
 
-Grudge: TypeAlias = Mapping[str, frozenset[str]]
-Direction: TypeAlias = Literal["both", "in", "out"]
+type Grudge = Mapping[str, frozenset[str]]
+type Direction = Literal["both", "in", "out"]
 
 _DIRECTIONS = ("both", "in", "out")
 

@@ -1,11 +1,11 @@
 """The rules that the HTTP relay applies to requests, and the counters that it reports."""
 
 from ipaddress import ip_network
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import msgspec
 
-Stage: TypeAlias = Literal["request", "response"]
+type Stage = Literal["request", "response"]
 """`request` acts before the server sees the request, and `response` after the server has answered."""
 
 MAX_BODY: Final = 64 * 1024
@@ -24,10 +24,10 @@ RESERVED_HEADERS: Final = frozenset(
 )
 """Headers that frame a message or manage its connection, and that a rule therefore cannot set."""
 
-HeaderName: TypeAlias = Annotated[str, msgspec.Meta(pattern=r"\A[!#$%&'*+.^_`|~0-9A-Za-z-]{1,256}\Z")]
-HeaderValue: TypeAlias = Annotated[str, msgspec.Meta(pattern=r"\A[^\x00-\x08\x0a-\x1f\x7f]{0,4096}\Z")]
-Body: TypeAlias = Annotated[str, msgspec.Meta(max_length=MAX_BODY)]
-Milliseconds: TypeAlias = Annotated[float, msgspec.Meta(ge=0, le=86_400_000)]
+type HeaderName = Annotated[str, msgspec.Meta(pattern=r"\A[!#$%&'*+.^_`|~0-9A-Za-z-]{1,256}\Z")]
+type HeaderValue = Annotated[str, msgspec.Meta(pattern=r"\A[^\x00-\x08\x0a-\x1f\x7f]{0,4096}\Z")]
+type Body = Annotated[str, msgspec.Meta(max_length=MAX_BODY)]
+type Milliseconds = Annotated[float, msgspec.Meta(ge=0, le=86_400_000)]
 
 
 class HttpMatch(msgspec.Struct, frozen=True, rename="camel"):

@@ -1,12 +1,12 @@
 """`POST /v1/observe` (`Observe` -> `Observation`): measures a container, whoever may have disturbed it."""
 
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal
 
 import msgspec
 
 from faultlab_chaos.contract.wire import PodRef
 
-Aspect: TypeAlias = Literal["activity", "clocks", "fileCalls"]
+type Aspect = Literal["activity", "clocks", "fileCalls"]
 
 
 class Observe(msgspec.Struct, frozen=True, rename="camel"):

@@ -14,7 +14,7 @@
 """
 
 import hashlib
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import msgspec
 from msgspec import Meta
@@ -49,9 +49,9 @@ MAX_DATAGRAM_BYTES: Final = 1200
 MAX_WAIT_MS: Final = 12_000
 MAX_FETCHED_BYTES: Final = 256 * 1024
 
-SafeMethod: TypeAlias = Literal["GET", "HEAD", "OPTIONS"]
-_Wait: TypeAlias = Annotated[int, Meta(ge=0, le=MAX_WAIT_MS)]
-_Marking: TypeAlias = Annotated[bytes, Meta(max_length=MARKING_BYTES)]
+SafeMethod = Literal["GET", "HEAD", "OPTIONS"]
+type _Wait = Annotated[int, Meta(ge=0, le=MAX_WAIT_MS)]
+type _Marking = Annotated[bytes, Meta(max_length=MARKING_BYTES)]
 
 
 def is_probe_port(port: int) -> bool:
@@ -198,7 +198,7 @@ class Resolve(_Message, frozen=True):
     wait_ms: _Wait
 
 
-ProbeOutcome: TypeAlias = Literal["ok", "timeout", "reset", "unreachable", "nxdomain", "servfail", "refused"]
+type ProbeOutcome = Literal["ok", "timeout", "reset", "unreachable", "nxdomain", "servfail", "refused"]
 
 
 class LookUp(_Message, frozen=True):

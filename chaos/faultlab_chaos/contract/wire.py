@@ -20,7 +20,7 @@ Anything but 200 has a body `Problem`: 400 garbage or beyond a bound (nothing wa
 404 no such path, 405 no such method there, 409 too late (nothing was done), 413 too long, 428 sign it again.
 """
 
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import msgspec
 
@@ -266,7 +266,7 @@ class NodeInjection(Injection, frozen=True, tag="node"):
 
 WHOLE_NODE: Final = PodRef("", "", "")
 
-AnyInjection: TypeAlias = (
+AnyInjection = (
     PartitionInjection
     | NetworkInjection
     | ProcessInjection
@@ -301,7 +301,7 @@ class Damage(msgspec.Struct, frozen=True, rename="camel"):
     lost_bytes: int | None = None
 
 
-UnfollowedReason: TypeAlias = Literal["mapped", "ioUring", "unreadable", "outsidePath"]
+UnfollowedReason = Literal["mapped", "ioUring", "unreadable", "outsidePath"]
 
 
 class UnfollowedFile(msgspec.Struct, frozen=True, rename="camel"):

@@ -6,14 +6,12 @@ the process that maintains it.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import ClassVar, Final, NamedTuple, Protocol, TypeVar, runtime_checkable
+from typing import ClassVar, Final, NamedTuple, Protocol, runtime_checkable
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.contract.wire import Counters, Injection, InjectionState, Leftover, SearchFailure
 from faultlab_chaos.errors import ChaosError
-
-InjectionT = TypeVar("InjectionT", bound=Injection, contravariant=True)
 
 
 class CapabilityCheck(NamedTuple):
@@ -41,7 +39,7 @@ ALLOW_PTRACE: Final = (
 """The remedy for all checks that trace a process."""
 
 
-class Injector(Protocol[InjectionT]):
+class Injector[InjectionT: Injection](Protocol):
     """Applies one type of injection on one node. Each has a folder beside this module, and a line in
     `INJECTORS`.
 

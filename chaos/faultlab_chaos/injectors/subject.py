@@ -5,7 +5,7 @@ import sys
 import time
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
-from typing import Final, TypeVar
+from typing import Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import MAX_LEASE_MS, MAX_NAME_LENGTH
@@ -37,7 +37,6 @@ def read_error():
 for line in sys.stdin:
     print(read_error() if line.strip() else time.time(), flush=True)
 """
-_InjectionT = TypeVar("_InjectionT", bound=Injection)
 
 
 class Subject(ContainerFinder):
@@ -45,7 +44,7 @@ class Subject(ContainerFinder):
     process.
     """
 
-    def __init__(self, process: "subprocess.Popen[bytes]") -> None:
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
         super().__init__(())
         self.process = process
         self.container = Container("trial", process.pid, read_start_ticks(process.pid))
@@ -91,7 +90,7 @@ def running_subject() -> Iterator[Subject]:
 
 
 @contextmanager
-def injected(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterator[None]:
+def injected[InjectionT: Injection](injector: Injector[InjectionT], injection: InjectionT) -> Iterator[None]:
     """Injects a fault, renews and verifies it, and heals it after the block.
 
     Raises ChaosError with the injector's reason if the fault is not applied.
@@ -109,7 +108,9 @@ def injected(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterato
 
 
 @contextmanager
-def inject_and_measure(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterator[None]:
+def inject_and_measure[InjectionT: Injection](
+    injector: Injector[InjectionT], injection: InjectionT
+) -> Iterator[None]:
     """Injects a fault, runs the block, waits until the fault's effect has been measured, and heals it.
 
     Use it for a fault that shows only in what the process does inside the block. Raises ChaosError.

@@ -4,7 +4,7 @@ import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -26,7 +26,6 @@ MAX_FAILPOINT_LENGTH: Final = 63
 KEEP_RESULTS_S: Final = 30.0
 """How long the measurements of an injection are kept after its end."""
 
-InjectionT = TypeVar("InjectionT", bound=TracedInjection)
 EffectRequest = tuple[str, Mapping[str, object]]
 """A name in `tracing.effects.table` and its settings."""
 
@@ -90,7 +89,7 @@ class _Target:
             self.attachment = None
 
 
-class TracedInjector(Generic[InjectionT]):
+class TracedInjector[InjectionT: TracedInjection]:
     """The base of injectors that use a tracer.
 
     Implements `Injector`; a subclass checks its requests and chooses the effect.

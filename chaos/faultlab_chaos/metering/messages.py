@@ -43,7 +43,7 @@ class FlowKey(NamedTuple):
 class FlowCounts:
     sizes: Counter[tuple[bool, int]] = field(default_factory=Counter)
     """Messages by whether the pod sent them, and by size."""
-    connections: set["_Connection"] = field(default_factory=set)
+    connections: set[_Connection] = field(default_factory=set)
     payload_bytes: int = 0
 
 

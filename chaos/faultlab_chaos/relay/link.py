@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator
-from typing import Final, Protocol, TypeAlias
+from typing import Final, Protocol
 
 from faultlab_chaos.relay.plan import Plan
 from faultlab_chaos.relay.rules import Rules
@@ -14,7 +14,7 @@ MAX_HEAD_BYTES: Final = 128 * 1024
 MAX_HOLDBACK_S: Final = 1.0
 """How long the relay holds something back while it waits for the rest, which may never come."""
 
-Steps: TypeAlias = Generator[None, None, None]
+type Steps = Generator[None]
 """A generator that yields whenever it has to wait.
 
 It may be resumed at any time, so it checks its condition again.
@@ -89,7 +89,7 @@ class Session(ABC):
     """The number of bytes that the session has buffered outside the peers' inboxes and outboxes."""
 
     @abstractmethod
-    def step(self) -> "Session | None":
+    def step(self) -> Session | None:
         """Moves as much as possible from inboxes to outboxes.
 
         Returns the next session if the protocol changes.

@@ -1,13 +1,12 @@
 """Decides whether a request matches a rule."""
 
 from ipaddress import ip_address, ip_network
-from typing import TypeAlias
 from urllib.parse import unquote_to_bytes
 
 from faultlab_chaos.contract.http import HttpMatch
 
-Headers: TypeAlias = list[tuple[bytes, bytes]]
-Fields: TypeAlias = dict[bytes, bytes]
+type Headers = list[tuple[bytes, bytes]]
+type Fields = dict[bytes, bytes]
 """Headers by their names in lower case. The values of a repeated header are joined by commas."""
 
 

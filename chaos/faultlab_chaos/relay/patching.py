@@ -27,7 +27,7 @@ def patch_body(body: bytes, content_encoding: bytes, patch: str) -> bytes:
         before = msgspec.json.encode(msgspec.json.decode(body))
         result = _merge(body, patch.encode())
         after = msgspec.json.encode(msgspec.json.decode(result))
-    except (ValueError, msgspec.DecodeError, RecursionError):
+    except ValueError, msgspec.DecodeError, RecursionError:
         raise CannotPatch("notJson") from None
     if after == before:
         raise CannotPatch("unchanged")

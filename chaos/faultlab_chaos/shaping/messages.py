@@ -1,13 +1,11 @@
 """The messages between the agent and its shaper: one line of JSON each."""
 
-from typing import TypeAlias
-
 import msgspec
 
 from faultlab_chaos.contract.effects import Effect
 from faultlab_chaos.contract.wire import Counters, InjectionState, PodRef
 
-Ranges: TypeAlias = tuple[tuple[bytes, bytes], ...]
+type Ranges = tuple[tuple[bytes, bytes], ...]
 """Intervals of packed addresses, each as its first and last address."""
 
 

@@ -9,7 +9,7 @@ import random
 from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from ipaddress import ip_address
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -32,8 +32,8 @@ _MAX_COPIES: Final = 16
 _EXTERNAL: Final = -1
 """The number of the peer that stands for all hosts outside the cluster."""
 
-Route: TypeAlias = tuple[Stage[Any], ...]
-Deliver: TypeAlias = Callable[[bytes], None]
+type Route = tuple[Stage[Any], ...]
+type Deliver = Callable[[bytes], None]
 
 
 class Edge:

@@ -56,7 +56,7 @@ class _DetourKey(NamedTuple):
     outgoing: bool
 
     @classmethod
-    def of(cls, lease: Lease) -> "_DetourKey":
+    def of(cls, lease: Lease) -> _DetourKey:
         """Returns the key of the detour that the lease needs."""
         return cls(lease.inode, lease.rule.outgoing)
 

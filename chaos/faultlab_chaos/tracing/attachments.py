@@ -37,7 +37,7 @@ BRIEF_LEASE_MS: Final = 1000
 """The lease of a brief pause, which limits the pause if the agent is stopped meanwhile."""
 
 _numbers: Final = itertools.count(1)
-_workers: Final[dict[Container, "_Worker"]] = {}
+_workers: Final[dict[Container, _Worker]] = {}
 """The worker of each container. It is shared by all injectors, because a process can have only one tracer."""
 _workers_lock: Final = threading.Lock()
 
@@ -81,7 +81,7 @@ class Report(msgspec.Struct):
 class _Worker:
     """The connection to one worker process. Safe from any thread."""
 
-    def __init__(self, process: "subprocess.Popen[bytes]", container: Container) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], container: Container) -> None:
         assert process.stdin is not None
         assert process.stdout is not None
         self._process = process
@@ -238,7 +238,7 @@ class Attacher:
             self.close()
             self._spare = _start_worker()
 
-    def split(self) -> "Attacher":
+    def split(self) -> Attacher:
         """Returns a new attacher for another thread, which takes over the spare worker or starts one."""
         other = Attacher(self._timeout_s)
         other._spare = self._spare
@@ -341,7 +341,7 @@ def _get_brief_lease_ms(timeout_s: float) -> int:
     return max(BRIEF_LEASE_MS, int(timeout_s * 1000))
 
 
-def _start_worker() -> "subprocess.Popen[bytes]":
+def _start_worker() -> subprocess.Popen[bytes]:
     """Starts a tracing worker in an isolated Python process, with pipes to its stdin and stdout."""
     # coverage.py starts from site-packages, so a worker under `make coverage` has to load them.
     flags = "-Ic" if "COVERAGE_PROCESS_CONFIG" in os.environ else "-ISc"

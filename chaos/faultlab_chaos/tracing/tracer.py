@@ -213,7 +213,7 @@ class Tracer:
                 self._on_exec(thread)
             elif reason in _HARDWARE_FAULTS:
                 self._on_hardware_fault(thread, reason)
-        except (ProcessLookupError, ChildProcessError):
+        except ProcessLookupError, ChildProcessError:
             return
 
     def _record(self, thread: int, status: int) -> None:

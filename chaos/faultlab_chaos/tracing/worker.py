@@ -89,7 +89,7 @@ class Worker:
         self._exit_seen = False
         self._report_at = self._due_at = 0.0
 
-    def run(self, requests: "_Input") -> None:
+    def run(self, requests: _Input) -> None:
         """Serves requests, runs timers, steps the tracer and reports changes, until the last effect or the
         input ends. Then ends the remaining effects.
         """

@@ -60,7 +60,7 @@ def _exchange(client: socket.socket, request: Fetch) -> Fetched:
             return Fetched("timeout")
         except OSError:
             return Fetched("aborted")
-        except (ValueError, HTTPException):
+        except ValueError, HTTPException:
             return Fetched("notHttp")
     headers = tuple((name, value[:_MAX_HEADER_CHARACTERS]) for name, value in response.getheaders())
     return Fetched("ok", status=response.status, headers=headers, body=body)

@@ -5,7 +5,7 @@ import secrets
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from ipaddress import ip_address
-from typing import Final, TypeAlias
+from typing import Final
 
 from faultlab_chaos.contract.traffic import Found, ProbeOutcome
 from faultlab_chaos.traffic import dns
@@ -14,7 +14,7 @@ _MAX_HOSTS_BYTES: Final = 1 << 20
 _MAX_SERVERS: Final = 3
 """The number of name servers that are tried, as in the C library."""
 
-Exchange: TypeAlias = Callable[[str, bytes], Awaitable[tuple[ProbeOutcome, bytes]]]
+type Exchange = Callable[[str, bytes], Awaitable[tuple[ProbeOutcome, bytes]]]
 """Sends a query to a name server from inside the pod, and returns the response."""
 
 

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 from ipaddress import ip_address
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -26,8 +26,6 @@ from faultlab_chaos.shaping.detour import NAME_PREFIX
 from faultlab_chaos.sock_diag import SOCK_DIAG
 from faultlab_chaos.sockets import get_family, open_bound_socket
 from faultlab_chaos.traffic import connections, datagrams, dns, fetch, lookups, servers
-
-T = TypeVar("T")
 
 RECEIVER_LIFETIME_S: Final = 30.0
 MAX_RECEIVERS: Final = 1024
@@ -384,7 +382,7 @@ class TrafficService:
             raise RequestRefused(str(container))
         return container
 
-    async def _run_in_pod(self, pod: PodRef, work: Callable[[], T]) -> T:
+    async def _run_in_pod[T](self, pod: PodRef, work: Callable[[], T]) -> T:
         """Runs `work` in the pod's network namespace, on a worker thread, and returns its result.
 
         Raises RequestRefused if the pod is missing or uses the node's network, or if `work` raises OSError.

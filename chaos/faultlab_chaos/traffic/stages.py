@@ -6,7 +6,7 @@ Stages do no I/O: times (in seconds) and randomness are passed in.
 import random
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -14,15 +14,14 @@ from faultlab_chaos.contract import effects
 from faultlab_chaos.contract.wire import Counter
 from faultlab_chaos.traffic import dns, packets
 
-EffectT = TypeVar("EffectT", bound=effects.Effect)
-Output: TypeAlias = Sequence[tuple[float, bytes]]
+type Output = Sequence[tuple[float, bytes]]
 """Packets, each with the time at which it leaves the stage."""
 
 _MIN_QUEUE_BYTES: Final = 16 * 1500
 """TCP's first flight fits into the queue of even the slowest link."""
 
 
-class Stage(Generic[EffectT]):
+class Stage[EffectT: effects.Effect]:
     """Applies one effect to the packets of one edge, and counts them."""
 
     def __init__(self, effect: EffectT, counter: Counter, rng: random.Random) -> None:

@@ -29,7 +29,7 @@ def describe_absence(kube: Kube, lab_namespace: str) -> str:
         now = parsedate_to_datetime(response.headers["Date"])
         writes = [entry["time"] for entry in lease["metadata"].get("managedFields", ())]
         last_seen = max(map(datetime.fromisoformat, writes or [lease["spec"]["renewTime"]]))
-    except (CliError, KeyError, ValueError):
+    except CliError, KeyError, ValueError:
         return ""
     if lease["spec"].get("holderIdentity") and now - last_seen < AWAY_AFTER:
         return ""

@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeVar
 
 import httpx
 
@@ -25,7 +24,6 @@ from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.kube.shared_key import extract_key_text
 
-T = TypeVar("T")
 NAME = "faultlab-operator"
 SELECTOR = f"app.kubernetes.io/name={NAME}"
 REQUEST_TIMEOUT_S = 5.0
@@ -390,7 +388,7 @@ def _count_restarts(pod: Document) -> int:
     return sum(int(container.get("restartCount", 0)) for container in statuses)
 
 
-def _try_request(request: Callable[[], T]) -> T | None:
+def _try_request[T](request: Callable[[], T]) -> T | None:
     """Makes an optional request that only improves a message. Returns None if the server refuses it."""
     try:
         return request()

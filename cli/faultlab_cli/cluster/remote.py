@@ -67,7 +67,7 @@ class Forwarder:
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="port-forward", daemon=True)
 
-    def __enter__(self) -> "Forwarder":
+    def __enter__(self) -> Forwarder:
         self._thread.start()
         return self
 

@@ -29,7 +29,7 @@ class _RefreshingAuth(httpx.Auth):
     def __init__(self, credential: CredentialProvider) -> None:
         self._credential = credential
 
-    def auth_flow(self, request: httpx.Request) -> Generator[httpx.Request, httpx.Response, None]:
+    def auth_flow(self, request: httpx.Request) -> Generator[httpx.Request, httpx.Response]:
         """Sends the request with credentials, and again after a 401 if refreshing yields new ones."""
         credential = self._credential()
         request.headers.update(credential.headers)

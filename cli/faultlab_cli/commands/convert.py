@@ -84,7 +84,7 @@ def chaos_mesh(
     raise typer.Exit(0 if complete else 1)
 
 
-def _convert_manifest(converter: "Converter", found: "FoundManifest", title: str) -> "Conversion":
+def _convert_manifest(converter: Converter, found: FoundManifest, title: str) -> Conversion:
     """Converts one manifest. Raises CliError if it is invalid.
 
     If the manifest has no equivalent, returns an empty conversion with the reason.
@@ -100,7 +100,7 @@ def _convert_manifest(converter: "Converter", found: "FoundManifest", title: str
         raise CliError(f"{found.source}: {title}: {error}") from error
 
 
-def _format_title(found: "FoundManifest") -> str:
+def _format_title(found: FoundManifest) -> str:
     """Returns what messages call a manifest, such as `PodChaos kill-web`."""
     metadata = found.document.get("metadata") or {}
     name = metadata.get("name") or metadata.get("generateName") or f"in {found.source}"

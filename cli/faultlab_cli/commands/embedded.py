@@ -75,7 +75,7 @@ def _print_page(page: str) -> None:
     typer.echo(f"  page     {printed}{hint}")
 
 
-def _build_status_document(info: "WorldInfo | None") -> dict[str, Any]:
+def _build_status_document(info: WorldInfo | None) -> dict[str, Any]:
     """Returns whether the embedded world runs and, if so, its addresses, PID and start time."""
     if info is None:
         return {"running": False}

@@ -231,7 +231,7 @@ def prune(
     typer.echo(f"Freed {freed / MIB:.0f} MiB")
 
 
-def _find_built_folder(resolver: "Resolver", name: str) -> "BuiltImage | None":
+def _find_built_folder(resolver: Resolver, name: str) -> BuiltImage | None:
     """Returns an added folder's image; None if it is not installed, or the folder is gone or broken."""
     from faultlab_embedded.images.errors import ImageError
     from faultlab_embedded.images.folders.builder import find_built
@@ -257,4 +257,4 @@ def _print_table(programs: list[dict[str, Any]]) -> None:
             rows.append((image, "-", "not pulled", "-", "-"))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
-        typer.echo("   ".join(map(str.ljust, row, widths)).rstrip())
+        typer.echo("   ".join(map(str.ljust, row, widths, strict=False)).rstrip())

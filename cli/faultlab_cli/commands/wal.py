@@ -77,7 +77,7 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
     raise typer.Exit(max(EXIT_CODES[report.state] for report in reports))
 
 
-def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
+def _read_reports(directory: Path, groups: int) -> list[WalReport]:
     """Inspects the log of each member found in `directory`.
 
     Raises CliError with its own exit code if a log is missing, unreadable or keeps changing.

@@ -58,10 +58,6 @@ class Machine:
         """Returns the first of the modules that the kernel is known to be built without."""
         return kernel_modules.find_unbuilt(modules)
 
-    def get_python_version(self) -> tuple[int, int, int]:
-        version = platform.python_version_tuple()
-        return int(version[0]), int(version[1]), int("".join(filter(str.isdigit, version[2])) or 0)
-
     def is_root(self) -> bool:
         return hasattr(os, "geteuid") and os.geteuid() == 0
 

@@ -166,7 +166,7 @@ def _check_kubectl(machine: Machine) -> Check:
     result = machine.run(["kubectl", "version", "--client", "-o", "json"])
     try:
         text = str(json.loads(result.output)["clientVersion"]["gitVersion"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return Check("kubectl", "limited", what_for, "unknown version", fix)
     if _parse_version(text)[:2] < _MIN_KUBECTL_VERSION:
         oldest = ".".join(map(str, _MIN_KUBECTL_VERSION))

@@ -1,6 +1,7 @@
 """Runs all checks in order of importance, and prints them as a table or as JSON."""
 
 import json
+import platform
 from collections.abc import Sequence
 from dataclasses import asdict
 from typing import Final
@@ -15,8 +16,6 @@ from faultlab_cli.doctor.programs import check_programs
 from faultlab_cli.terminal.documents import Output, to_yaml
 
 _GIB: Final = 1 << 30
-_MIN_PYTHON: Final = (3, 11)
-_FIRST_UNTESTED_PYTHON: Final = (3, 16)
 _RECOMMENDED_MEMORY_GIB: Final = 2.0
 """Five members, load, operator and world together stay below 1 GiB; the rest is for the page cache."""
 _RECOMMENDED_DISK_GIB: Final = 2.0
@@ -30,7 +29,10 @@ def run_checks(machine: Machine | None = None) -> list[Check]:
     Changes nothing, and takes a second or two.
     """
     machine = machine or Machine()
-    results = [_check_system(machine), _check_python(machine)]
+    results = [
+        _check_system(machine),
+        Check("Python", "ok", "everything", platform.python_version(), required=True),
+    ]
     if machine.get_system() == "Linux":
         results += check_linux(machine)
     results += [*check_programs(machine), *_check_resources(machine)]
@@ -114,24 +116,6 @@ def _check_system(machine: Machine) -> Check:
     return Check(
         "operating system", "missing", what_for, f"{display_name}: no Linux namespaces", fix, required=True
     )
-
-
-def _check_python(machine: Machine) -> Check:
-    """Checks Python's version: too old counts as missing, and newer than tested as limited."""
-    version = machine.get_python_version()
-    version_text = ".".join(map(str, version))
-    what_for = "everything"
-    if version[:2] < _MIN_PYTHON:
-        fix = machine.choose_install_command(
-            "sudo apt install python3.11 python3.11-venv", "sudo dnf install python3.11"
-        )
-        return Check(
-            "Python", "missing", what_for, f"{version_text}: expected 3.11 to 3.15", fix, required=True
-        )
-    if version[:2] >= _FIRST_UNTESTED_PYTHON:
-        finding = f"{version_text}: tried with 3.11 to 3.15 only"
-        return Check("Python", "limited", what_for, finding, required=True)
-    return Check("Python", "ok", what_for, version_text, required=True)
 
 
 def _check_resources(machine: Machine) -> list[Check]:

@@ -137,7 +137,7 @@ class _Supervisor:
         self._await_orphans(child)
         return JobResult(code if code >= 0 else 128 - code, self._abort_reason)
 
-    def _await_orphans(self, child: "subprocess.Popen[bytes]") -> None:
+    def _await_orphans(self, child: subprocess.Popen[bytes]) -> None:
         """Waits for the processes that outlive the command, and terminates them if the job was told to stop.
 
         A shell dies of a signal without passing it on. Its orphans get SIGTERM whatever the signal was,
@@ -157,7 +157,7 @@ class _Supervisor:
                 # In a thread, because a full pipe must not keep us from enforcing the lease.
                 threading.Thread(target=_warn, args=(notice,), daemon=True).start()
 
-    def _is_job_running(self, child: "subprocess.Popen[bytes]") -> bool:
+    def _is_job_running(self, child: subprocess.Popen[bytes]) -> bool:
         """Returns whether any process of the job is left.
 
         Reaps ended children, and sets `child.returncode`.

@@ -39,7 +39,7 @@ _COMMON_FIELD_DESCRIPTIONS: Final = {
 class Field:
     """A node of a kind's schema. As in `kubectl explain`, list items and map values add no step to `path`."""
 
-    kind: "Kind"
+    kind: Kind
     path: tuple[str, ...]
     schema: Schema
     required: bool = False
@@ -63,7 +63,7 @@ class Field:
         return layers
 
     @property
-    def children(self) -> dict[str, "Field"]:
+    def children(self) -> dict[str, Field]:
         """The fields inside this field by name. For a list or a map, the fields of its elements."""
         innermost = self.layers[-1]
         return {
@@ -71,7 +71,7 @@ class Field:
             for name, schema in innermost.get("properties", {}).items()
         }
 
-    def walk(self) -> Iterator["Field"]:
+    def walk(self) -> Iterator[Field]:
         """Yields every field below this one, each before its children."""
         for child in self.children.values():
             yield child
@@ -130,7 +130,7 @@ class Field:
         return list(dict.fromkeys(messages))
 
     @property
-    def nested_kinds(self) -> list["Kind"]:
+    def nested_kinds(self) -> list[Kind]:
         """The lab's kinds whose `spec` this field may contain, if it is a nested manifest or a patch."""
         children = self.children
         if "spec" not in children or not children["spec"].schema.get(PRESERVE_UNKNOWN_FIELDS):

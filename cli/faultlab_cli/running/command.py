@@ -28,7 +28,7 @@ from faultlab_cli.world import contexts
 class ComposeProject(Protocol):
     """What the search gives for `--compose`."""
 
-    def start(self, command: "RunCommand", scenarios: Sequence[Document], stack: ExitStack) -> None:
+    def start(self, command: RunCommand, scenarios: Sequence[Document], stack: ExitStack) -> None:
         """Starts a copy, which `stack` removes, and points the scenarios at it."""
 
 

@@ -144,7 +144,7 @@ def compare_summaries(
     return page
 
 
-def _load_runs(runs: Sequence[tuple[str, Path]], page: Path) -> "list[JudgedRun]":
+def _load_runs(runs: Sequence[tuple[str, Path]], page: Path) -> list[JudgedRun]:
     """Loads each labeled folder's run and verdict, with a link from `page` to its report.
 
     Raises CliError for a folder without a finished, readable run.
@@ -183,7 +183,7 @@ def _write(page: Path, text: str) -> None:
         raise CliError(f"{page} cannot be written: {error.strerror}") from error
 
 
-def _describe_runs(runs: "Sequence[JudgedRun]", folders: Sequence[Path]) -> list[dict[str, object]]:
+def _describe_runs(runs: Sequence[JudgedRun], folders: Sequence[Path]) -> list[dict[str, object]]:
     """Returns each run's label, folder, verdict and summary, for JSON or YAML output."""
     return [
         {"label": run.label, "folder": str(folder), "verdict": run.verdict.verdict, "lesson": run.lesson}
@@ -191,7 +191,7 @@ def _describe_runs(runs: "Sequence[JudgedRun]", folders: Sequence[Path]) -> list
     ]
 
 
-def _print_summaries(console: Console, runs: "Sequence[JudgedRun]") -> None:
+def _print_summaries(console: Console, runs: Sequence[JudgedRun]) -> None:
     """Prints a table with a column for each run: its verdict, figures and differing settings."""
     from faultlab_operator.report import side_by_side
 
@@ -218,12 +218,12 @@ def _print_summaries(console: Console, runs: "Sequence[JudgedRun]") -> None:
         )
 
 
-def _build_header_cells(title: str, runs: "Sequence[JudgedRun]") -> Cells:
+def _build_header_cells(title: str, runs: Sequence[JudgedRun]) -> Cells:
     """Returns a header row of the title, followed by each run's label."""
     return [Text(title), *(Text(run.label) for run in runs)]
 
 
-def _to_cells(rows: "Sequence[Row]", style: str = "") -> list[Cells]:
+def _to_cells(rows: Sequence[Row], style: str = "") -> list[Cells]:
     """Converts comparison rows into terminal cells, styled by their harm or else with `style`."""
     table_rows: list[Cells] = []
     for row in rows:

@@ -168,7 +168,7 @@ class SimulatedLoad:
         self._worker.drain()
         self._worker.finish()
 
-    def _connect(self, member: PeerAddress, timeout_s: float) -> "SimConnection":
+    def _connect(self, member: PeerAddress, timeout_s: float) -> SimConnection:
         """Opens and returns a simulated connection to a member, within the timeout."""
         connection = SimConnection(self, member.name)
         connection.open(timeout_s)

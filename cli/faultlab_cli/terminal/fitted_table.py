@@ -37,7 +37,7 @@ def build_fitted_table(heads: Cells, sections: Sequence[Sequence[Cells]], width:
         table.add_column(_break_words(head, room), width=room, overflow="fold")
     for section in sections:
         for row in section:
-            table.add_row(*map(_break_words, row, widths))
+            table.add_row(*map(_break_words, row, widths, strict=False))
         table.add_section()
     return table
 

@@ -34,7 +34,7 @@ class Paragraph:
     verbatim: str = ""
     """A path or a command that follows the text. It is never broken or cut, so that it can be copied."""
     style: str = ""
-    parent: "Paragraph | None" = None
+    parent: Paragraph | None = None
     """The earlier paragraph without which this paragraph makes no sense."""
 
 

@@ -58,7 +58,7 @@ class Destination:
             return ""
         try:
             self.kube.find_manifest_resource(document)
-        except (ApiError, Unreachable):
+        except ApiError, Unreachable:
             return ""
         except CliError as error:
             return str(error)

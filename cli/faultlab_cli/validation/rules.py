@@ -43,7 +43,7 @@ def _is_broken(rule: Schema, node: Node) -> bool:
     try:
         value = to_cel(select_fields_read_by(rule["rule"], node.value), node.schema)
         result, _ = evaluate(rule["rule"], {"self": value})
-    except (ValueError, TypeError):  # A newer cluster's syntax, or a value of the wrong type.
+    except ValueError, TypeError:  # A newer cluster's syntax, or a value of the wrong type.
         return False
     return result is False
 

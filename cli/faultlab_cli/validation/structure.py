@@ -48,7 +48,7 @@ class Node:
     path: FieldPath
     topic: str
     """What `faultlab explain` calls this field."""
-    parent: "Node | None" = None
+    parent: Node | None = None
     is_patch: bool = False
     """Whether required fields may be left out."""
 
@@ -59,7 +59,7 @@ class Node:
         """
         return GO_TYPE in self.schema or (self.parent is not None and self.parent.is_builtin)
 
-    def make_child(self, step: str | int, schema: Schema) -> "Node":
+    def make_child(self, step: str | int, schema: Schema) -> Node:
         """Returns the node for one field or list item of this node's value, with the given schema."""
         topic = self.topic if isinstance(step, int) else f"{self.topic}.{step}"
         path = (*self.path, step)

@@ -243,7 +243,7 @@ def _load_rows(load: Load, ticks: Iterable[tuple[int, Slice]], window: _Window) 
         yield _Row(
             "failures",
             _format_failures(latest),
-            Text.assemble(*map(_choose_failure_symbol, ok, failed, unknown)),
+            Text.assemble(*map(_choose_failure_symbol, ok, failed, unknown, strict=False)),
         )
 
 

@@ -1,7 +1,7 @@
 """Folds the lab's changes into its current state and recent history. Pure."""
 
 from collections import deque
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -23,7 +23,7 @@ from faultlab_cli.watching.marks import parse_namespace
 MAX_HISTORY_LENGTH: Final = 2400
 """How many changes of one member, and ticks of one load, are kept. That is ten minutes of ticks."""
 
-Condition: TypeAlias = Literal["leads", "claims", "away", "unsure", "serves"]
+type Condition = Literal["leads", "claims", "away", "unsure", "serves"]
 """A member's condition.
 
 `claims`: it believes that it leads, but the others disagree. `away`: it is unreachable. `unsure`: it is not

@@ -4,7 +4,7 @@ import queue
 import threading
 import time
 from collections.abc import Iterable, Iterator
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 import httpx
 import msgspec
@@ -39,7 +39,7 @@ class ConnectionChange(NamedTuple):
     """Describes the interruption; empty once it resumes."""
 
 
-StreamEvent: TypeAlias = Change | ConnectionChange
+type StreamEvent = Change | ConnectionChange
 
 
 def follow(operator: OperatorPod, back_s: int) -> Iterator[StreamEvent]:

@@ -6,7 +6,7 @@ That takes the rights of the lab's administrator: to read the agents' key, and t
 import asyncio
 from contextlib import ExitStack, suppress
 from functools import cached_property
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import quote
 
 import httpx
@@ -32,7 +32,6 @@ from faultlab_operator.kube.agent_key import SECRET
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 from faultlab_operator.kube.shared_key import extract_key_text
 
-T = TypeVar("T")
 _TIMEOUT_S: Final = 15.0
 
 
@@ -131,7 +130,7 @@ class WitnessCluster(ExitStack):
         try:
             node = self._kube.find(self._kube.find_resource("nodes").build_path(None, name)) or {}
             return float(parse_quantity(str(node["status"]["capacity"]["memory"])))
-        except (ApiError, KeyError, ValueError):
+        except ApiError, KeyError, ValueError:
             return None
 
     def find_operator_pod(self) -> PodLocation:
@@ -144,7 +143,9 @@ class WitnessCluster(ExitStack):
                 return location
         raise AgentError("the lab's operator, whose pod serves as the control, is not running")
 
-    async def post(self, node: str, path: str, body: msgspec.Struct, answer: type[T], wait_ms: int = 0) -> T:
+    async def post[T](
+        self, node: str, path: str, body: msgspec.Struct, answer: type[T], wait_ms: int = 0
+    ) -> T:
         """Posts a request to the node's agent, and decodes the response as the type `answer`.
 
         `wait_ms` is how long the agent may work on it. Raises AgentError.

@@ -2,13 +2,13 @@
 
 import math
 from collections.abc import Iterable, Sequence
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 import msgspec
 
 from faultlab_operator.faults.network.figures import TOLERANCE
 
-Verdict: TypeAlias = Literal["confirmed", "mismatch", "inconclusive"]
+type Verdict = Literal["confirmed", "mismatch", "inconclusive"]
 Z_SCORE: Final = 3.0
 """How many standard errors sampling may account for."""
 

@@ -1,13 +1,13 @@
 """The fields of an HTTPChaos that say which requests it affects, and how."""
 
 import base64
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal
 
 import msgspec
 
-_Value: TypeAlias = str | int
+type _Value = str | int
 """Chaos Mesh wants a string, and people often write a number without quotes."""
-_Status: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=999)]
+type _Status = Annotated[int, msgspec.Meta(ge=0, le=999)]
 
 
 class _SpecStruct(msgspec.Struct, frozen=True):

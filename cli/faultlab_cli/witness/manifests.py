@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from functools import partial
-from typing import Annotated, Any, Final, Literal, TypeAlias
+from typing import Annotated, Any, Final, Literal
 
 import msgspec
 
@@ -48,7 +48,7 @@ _NUMERIC_STRING_FIELDS: Final = frozenset(
 """Numbers that Chaos Mesh wants as strings, and people often write without quotes."""
 _COMMON_FIELDS: Final = ("selector", "mode", "value", "duration", "remoteCluster", "scheduler")
 _WITH_PORT: Final = re.compile(r"(?:\[(.+)]|([^:]+)):([0-9]{1,5})")
-Time: TypeAlias = Annotated[datetime, msgspec.Meta(tz=True)]
+type Time = Annotated[datetime, msgspec.Meta(tz=True)]
 
 
 class _ManifestStruct(msgspec.Struct, frozen=True, rename="camel"):

@@ -101,7 +101,7 @@ def _parse_since(text: str) -> datetime:
     """
     try:
         since = datetime.now(UTC) - timedelta(seconds=parse_seconds(text))
-    except (CliError, OverflowError):
+    except CliError, OverflowError:
         try:
             since = datetime.fromisoformat(text).astimezone(UTC)
         except (ValueError, OverflowError) as error:

@@ -57,8 +57,8 @@ def to_cluster_world(world: RunWorld | None) -> World | None:
 
 @contextlib.contextmanager
 def use_cluster(
-    world: World | None, kubeconfig: Path | None, context: str | None, console: "Console"
-) -> Iterator["Kube"]:
+    world: World | None, kubeconfig: Path | None, context: str | None, console: Console
+) -> Iterator[Kube]:
     """Yields a client for the cluster to run in.
 
     Starts the embedded world if it is selected and not running, and keeps it alive until the context ends.
@@ -81,7 +81,7 @@ def use_cluster(
 
 def connect_existing(
     world: World | None, kubeconfig: Path | None, context: str | None, *, code: int = 1
-) -> "Kube":
+) -> Kube:
     """Connects to the selected cluster. Raises CliError if that is the embedded world and it is not running.
 
     A command whose exit code 1 is a finding passes another `code` for that error.
@@ -114,7 +114,7 @@ def warn_of_full_disk() -> None:
         )
 
 
-def _connect_embedded(kubeconfig: str) -> "Kube":
+def _connect_embedded(kubeconfig: str) -> Kube:
     """Returns a client for the embedded world that can tell whether the world has ended."""
     from faultlab_cli.cluster.kube import connect
     from faultlab_cli.world import lab

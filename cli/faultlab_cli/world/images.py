@@ -71,7 +71,7 @@ def list_library_images(*, with_findings: bool = False) -> list[str]:
 
 
 @contextmanager
-def open_resolver() -> Iterator["Resolver"]:
+def open_resolver() -> Iterator[Resolver]:
     """Yields an image resolver, and turns its errors into CliError.
 
     Raises CliError at once on systems other than Linux.
@@ -143,7 +143,7 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
                 install(resolver.cache, requirements, progress)
 
 
-def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Console) -> "BuiltImage":
+def build_folder(resolver: Resolver, name: str, folder: Folder, console: Console) -> BuiltImage:
     """Builds a folder's image by installing its packages, and warns of each skipped Dockerfile step.
 
     Secrets among the build arguments are masked. Raises CliError if the build fails.

@@ -121,7 +121,7 @@ class Student:
         try:
             inspect.signature(own).bind(*names)
             fits = inspect.iscoroutinefunction(own) == is_async
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             fits = False
         if not fits:
             raise CodeError(f"The protocol calls your function as {expected_header}.", _get_first_line(own))
@@ -328,7 +328,7 @@ def _make_type_check(expected: Any) -> Callable[[Any], bool]:
         if isinstance(value, msgspec.Struct | tuple):
             try:
                 decoder.decode(msgspec.msgpack.encode(value))
-            except (msgspec.MsgspecError, TypeError, ValueError, OverflowError):
+            except msgspec.MsgspecError, TypeError, ValueError, OverflowError:
                 return False
         return True
 

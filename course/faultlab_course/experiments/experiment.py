@@ -6,13 +6,12 @@ leads at that time.
 """
 
 from collections.abc import Mapping
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
 
 Milliseconds = Annotated[float, Meta(ge=0, le=60_000)]
-Shape = TypeVar("Shape")
 
 LEADER = "leader"
 ANY = "any"
@@ -134,7 +133,7 @@ class Experiment(Table, frozen=True, kw_only=True):
     faults: Annotated[dict[str, Fault], Meta(max_length=16)] = {}
 
 
-def decode(table: Mapping[str, Any], shape: type[Shape], field_path: str = "simulated") -> Shape:
+def decode[Shape](table: Mapping[str, Any], shape: type[Shape], field_path: str = "simulated") -> Shape:
     """Converts plain values to the type `shape`. Raises ExperimentError, which names `field_path`."""
     try:
         return msgspec.convert(table, shape)

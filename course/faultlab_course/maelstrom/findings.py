@@ -15,15 +15,15 @@ class Check(NamedTuple):
     name: str
     question: str
 
-    def passed(self, message: str) -> "Finding":
+    def passed(self, message: str) -> Finding:
         """Returns the finding that the run passed this check."""
         return Finding(self, "pass", message)
 
-    def unknown(self, message: str) -> "Finding":
+    def unknown(self, message: str) -> Finding:
         """Returns the finding that the run does not answer this check's question."""
         return Finding(self, "unknown", message)
 
-    def failed(self, message: str, *operations: Operation, advice: str = "") -> "Finding":
+    def failed(self, message: str, *operations: Operation, advice: str = "") -> Finding:
         """Returns the finding that the run failed this check, with the operations that prove it."""
         return Finding(self, "fail", message, operations, advice=advice)
 

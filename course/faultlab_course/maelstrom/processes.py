@@ -63,7 +63,7 @@ def resolve_command(program: str, arguments: Sequence[str]) -> list[str]:
 class _Child:
     """One process of a node, with its pipes and buffers. A restart makes a new one."""
 
-    def __init__(self, name: str, process: "subprocess.Popen[bytes]") -> None:
+    def __init__(self, name: str, process: subprocess.Popen[bytes]) -> None:
         assert process.stdin
         assert process.stdout
         assert process.stderr

@@ -85,7 +85,7 @@ def _has_token(process: psutil.Process, token: str) -> bool:
     """Returns whether the process's environment has the run's token; False if it cannot be read."""
     try:
         return bool(process.environ().get(TOKEN) == token)
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         return False
 
 

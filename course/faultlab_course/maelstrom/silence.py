@@ -150,7 +150,7 @@ def _parse_header(message: Message) -> _Header:
     """Returns a message's type and ids, or an empty header, because any body is allowed between nodes."""
     try:
         return msgspec.json.decode(message.body, type=_Header)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return _Header()
 
 

@@ -1,7 +1,5 @@
 """Assembles the API server's HTTP application."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from faultlab_embedded.apiserver.auth import make_auth_middleware

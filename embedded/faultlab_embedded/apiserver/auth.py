@@ -1,8 +1,6 @@
 """Authenticates requests by bearer tokens. RBAC objects are stored and not enforced; any valid token may do
 anything."""
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The interface between the API server and the node."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from datetime import datetime
 from typing import Protocol

@@ -1,7 +1,5 @@
 """Certificates, tokens and kubeconfigs, with which clients and the API server authenticate each other."""
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import os

@@ -1,7 +1,5 @@
 """Discovery: which groups, versions and resources there are."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Finds duplicate fields in a JSON body. Decoders keep the last value, so users should be warned."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterator
@@ -33,7 +31,7 @@ def find_duplicate_fields(raw: bytes) -> tuple[str, ...]:
 
     try:
         value = json.loads(raw, object_pairs_hook=build_object)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return ()
     return tuple(_iter_duplicate_paths(value, "")) if has_duplicates else ()
 

@@ -1,7 +1,5 @@
 """Encodes objects and lists in the form that a client requested: whole, as a Table, or metadata only."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -203,5 +201,5 @@ def _compute_cell(column: Column, obj: Object) -> Any:
     # A column is only a view, so an object of unexpected shape must not fail the whole list.
     try:
         return column.value(obj)
-    except (KeyError, TypeError, ValueError, AttributeError, IndexError):
+    except KeyError, TypeError, ValueError, AttributeError, IndexError:
         return "<unknown>"

@@ -1,7 +1,5 @@
 """Content negotiation for requests and responses, and Status objects for errors."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -230,7 +228,7 @@ def load_yaml(raw: bytes) -> Any:
     """Parses one YAML document into JSON types. Raises ValueError with the parser's message."""
     try:
         return load_json(raw)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         pass  # most YAML that clients send is JSON, which is read a hundred times faster
     try:
         value = yaml.load(raw, _Loader)

@@ -1,7 +1,5 @@
 """The verbs on objects: list, get, create, replace, patch, delete, each a thin layer over the registry."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """OpenAPI v3 documents, used by `kubectl apply` and `kubectl explain`."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from typing import Any

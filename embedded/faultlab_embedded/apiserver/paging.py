@@ -1,7 +1,5 @@
 """Resource version checks and pagination for list requests."""
 
-from __future__ import annotations
-
 import base64
 import bisect
 from collections.abc import Mapping
@@ -109,7 +107,7 @@ def _decode_continue_token(token: str) -> tuple[str, str]:
     """Returns the (namespace, name) after which a list continues. Raises BadRequest for an invalid token."""
     try:
         namespace, name = msgspec.json.decode(base64.urlsafe_b64decode(token), type=tuple[str, str])
-    except (ValueError, msgspec.MsgspecError):
+    except ValueError, msgspec.MsgspecError:
         raise BadRequest(
             "invalid continue token: continue key is not valid: take it from the last list's "
             "metadata.continue"

@@ -1,7 +1,5 @@
 """Applies a PATCH body according to its content type."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Token and access reviews, which are answered immediately and never stored."""
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Mapping
 

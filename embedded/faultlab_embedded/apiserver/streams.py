@@ -1,7 +1,5 @@
 """Streaming responses that tolerate clients disconnecting or stalling."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
@@ -56,7 +54,7 @@ async def stream_chunks(
             await send(response, chunk)
             next_chunk = asyncio.ensure_future(anext(chunks, None))
         await response.write_eof()
-    except (ConnectionError, TimeoutError):
+    except ConnectionError, TimeoutError:
         pass  # the client has disconnected, or stopped reading
     finally:
         await _close(next_chunk, chunks)

@@ -1,7 +1,5 @@
 """Parses a request's path and query: resource, version, namespace, name, subresource, options."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

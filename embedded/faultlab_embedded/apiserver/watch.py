@@ -1,7 +1,5 @@
 """Watch requests: a stream of events, with one JSON document per line."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 
@@ -65,7 +63,7 @@ class WatchStream:
             if initial is not None:
                 await self._send(response, initial)
             await self._follow(response, watcher, timeout_s)
-        except (ConnectionError, TimeoutError):
+        except ConnectionError, TimeoutError:
             pass  # the client has disconnected, or stopped reading
         finally:
             watcher.close()

@@ -1,8 +1,6 @@
 """Creates every namespace's default objects: the ServiceAccount `default` and the ConfigMap
 `kube-root-ca.crt`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from faultlab_embedded.controllers.runtime import Key, Source, map_to_self

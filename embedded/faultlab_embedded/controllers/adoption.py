@@ -5,8 +5,6 @@ successor of the same name finds what `kubectl delete --cascade=orphan` left beh
 removed keeps running for inspection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The DaemonSet controller: one pod per node, and the embedded world has one node."""
 
-from __future__ import annotations
-
 from faultlab_embedded.controllers import adoption, pods, revisions
 from faultlab_embedded.controllers.runtime import Key, Source, list_owned, map_to_self
 from faultlab_embedded.node.paths import NODE_NAME

@@ -1,7 +1,5 @@
 """The Deployment controller: one ReplicaSet per template revision, and rollouts between them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime

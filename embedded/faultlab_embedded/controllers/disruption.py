@@ -1,7 +1,5 @@
 """The PodDisruptionBudget controller: computes how many of the selected pods may be evicted now."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Service endpoints: the addresses behind a Service's name."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Deletes Events after an hour, and the oldest ones beyond 5,000."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Garbage collection of objects whose owners are gone: Foreground, Background and Orphan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any

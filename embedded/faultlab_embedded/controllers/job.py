@@ -1,7 +1,5 @@
 """The Job controller: runs pods until enough succeed. Indexed Jobs do not start."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Counts a Job's succeeded and failed pods according to its podFailurePolicy. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import datetime

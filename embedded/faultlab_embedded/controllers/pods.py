@@ -1,7 +1,5 @@
 """Pod helpers that several controllers share. Only `set_status` uses the registry."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping

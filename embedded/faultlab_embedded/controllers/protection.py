@@ -1,7 +1,5 @@
 """Claim protection: a PersistentVolumeClaim that is being deleted stays while a pod on a node uses it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from faultlab_embedded.controllers.runtime import Key, Source, map_to_self

@@ -1,7 +1,5 @@
 """The ReplicaSet controller: maintains a number of identical pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods

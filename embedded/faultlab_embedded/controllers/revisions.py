@@ -1,7 +1,5 @@
 """ControllerRevisions: the template history of a StatefulSet or DaemonSet, which identifies outdated pods."""
 
-from __future__ import annotations
-
 from faultlab_embedded.controllers.pods import hash_template
 from faultlab_embedded.controllers.runtime import build_owner_reference, list_owned
 from faultlab_embedded.store.registry import Registry

@@ -6,8 +6,6 @@ object that vanished) it is retried after 10 ms, doubling to 5 s, at most 12 tim
 dropped until the next event or resync.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Iterable

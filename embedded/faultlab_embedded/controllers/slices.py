@@ -1,7 +1,5 @@
 """Mirrors Endpoints as EndpointSlices, which newer clients request (`kubectl describe service`)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -3,8 +3,6 @@
 Owner references implement `persistentVolumeClaimRetentionPolicy`, and garbage collection does the rest.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Any

@@ -5,7 +5,7 @@ import re
 import time
 from collections.abc import Coroutine, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import rattler
 from rattler.networking import RetryMiddleware
@@ -17,7 +17,6 @@ from faultlab_embedded.images.versions import Version, format_version, parse
 _INDEX_TIMEOUT_S = 120
 _INSTALL_TIMEOUT_S = 1800
 _DELIVERY_TIMEOUT_S = 5
-T = TypeVar("T")
 
 
 class _RattlerEventLoop(asyncio.SelectorEventLoop):
@@ -86,7 +85,7 @@ class Channel:
         )
         self._run(installing, f"fetch {label}", _INSTALL_TIMEOUT_S)
 
-    def _run(self, work: Coroutine[Any, Any, T], action: str, timeout_s: int) -> T:
+    def _run[T](self, work: Coroutine[Any, Any, T], action: str, timeout_s: int) -> T:
         """Runs the coroutine in a new event loop and returns its result.
 
         Any failure or timeout becomes an ImageError that says "cannot <action>", without passwords.

@@ -50,7 +50,7 @@ class Image:
     """Whether the image's containers become Ready without waiting for their probe's next period."""
 
     @classmethod
-    def from_json(cls, fields: Mapping[str, Any]) -> "Image":
+    def from_json(cls, fields: Mapping[str, Any]) -> Image:
         """Restores an image from `dataclasses.asdict` and JSON."""
         restored: dict[str, Any] = {
             name: tuple(value) if isinstance(value, list) else value for name, value in fields.items()

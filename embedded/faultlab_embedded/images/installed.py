@@ -81,7 +81,7 @@ def _probe_version(program: Program, directory: Path) -> Version:
                 env={"PATH": f"{directory}:{STANDARD_PATH}", "HOME": home, "LANG": "C.UTF-8"},
                 timeout=_VERSION_TIMEOUT_S,
             )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ()
     match = re.search(program.version_pattern, output.decode(errors="replace"))
     return parse(match[1] or "") if match else ()

@@ -45,7 +45,7 @@ def parse_package_request(installer: Sequence[str], env: Mapping[str, str]) -> P
         request = json.loads(env[REQUEST])
         requirements = list(map(str, request["requirements"]))
         variables = {**request["variables"], **env}
-    except (LookupError, ValueError, TypeError):
+    except LookupError, ValueError, TypeError:
         return None
     pip_variables = {name: str(value) for name, value in variables.items() if name.startswith("PIP_")}
     return PackageRequest(installer, requirements, pip_variables) if installer and requirements else None

@@ -32,7 +32,7 @@ class Resolution(NamedTuple):
     build: Build
     substitution: str = ""
     """Explains why the version differs from the tag's; empty if it does not."""
-    java: "Resolution | None" = None
+    java: Resolution | None = None
     """The Java runtime, if the build consists of jars."""
 
     @property

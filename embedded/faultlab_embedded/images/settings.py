@@ -29,7 +29,7 @@ class ImageSettings:
         return f"{os.path.splitext(self.table)[0]}.folders.json"
 
     @classmethod
-    def from_environment(cls) -> "ImageSettings":
+    def from_environment(cls) -> ImageSettings:
         """Returns the settings from the FAULTLAB_* variables, with defaults in the XDG directories."""
         mirror = os.environ.get("FAULTLAB_CONDA_MIRROR") or CONDA_FORGE
         maven_mirror = os.environ.get("FAULTLAB_MAVEN_MIRROR", "")

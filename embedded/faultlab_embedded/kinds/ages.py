@@ -1,7 +1,5 @@
 """Formats ages as kubectl does."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

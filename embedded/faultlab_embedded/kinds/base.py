@@ -1,7 +1,5 @@
 """Behaviour that all built-in kinds share: their shape comes from Kubernetes' own schemas."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from faultlab_embedded.schema.builtin import get_schema

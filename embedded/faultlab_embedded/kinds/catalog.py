@@ -1,7 +1,5 @@
 """The built-in resources."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Field validators that several kinds share. Each returns a list of errors, empty if the field is valid."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

@@ -1,8 +1,6 @@
 """Table columns of the built-in kinds, worded as kubectl users know them
 (kubernetes/pkg/printers/internalversion)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime

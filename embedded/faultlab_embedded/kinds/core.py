@@ -1,7 +1,5 @@
 """The other kinds of the core group: namespaces, services, configuration, claims, events."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """CustomResourceDefinitions, including the validation of their schemas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -3,8 +3,6 @@
 Source: Kubernetes' `pkg/apis/core/validation`.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

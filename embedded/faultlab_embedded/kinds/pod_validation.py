@@ -1,7 +1,5 @@
 """Validates pod specs, following the checks of Kubernetes' `pkg/apis/core/validation` that catch mistakes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The columns of `kubectl get pods` (kubernetes/pkg/printers/internalversion, printPod)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The defaults and validation of Pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from faultlab_embedded.kinds import podspec

@@ -3,8 +3,6 @@
 Source of the defaults: kubernetes `pkg/apis/core/v1/defaults.go`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Policy and coordination kinds: disruption budgets, leases, roles, storage classes, network policies."""
 
-from __future__ import annotations
-
 from faultlab_embedded.kinds.base import BuiltinStrategy
 from faultlab_embedded.kinds.checks import (
     check_immutable,

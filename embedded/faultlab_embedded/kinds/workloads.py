@@ -1,7 +1,5 @@
 """StatefulSets, Deployments, ReplicaSets, DaemonSets and Jobs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -7,8 +7,6 @@ A thread that has entered a new namespace must not be used again, so each sandbo
 own; pyroute2's sockets are bound to the thread and the namespace in which they were opened.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ipaddress
@@ -18,7 +16,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from ipaddress import ip_network
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
@@ -49,8 +47,6 @@ class IpFamily(NamedTuple):
 
 
 _IPV6: Final = IpFamily("fd10:88::/64", _IFA_F_NODAD)
-
-T = TypeVar("T")
 
 
 class NetworkError(Exception):
@@ -172,7 +168,7 @@ def _delete_link(name: str) -> None:
                 netlink.link("del", index=index)
 
 
-async def run_in_own_thread(work: Callable[[], T]) -> T:
+async def run_in_own_thread[T](work: Callable[[], T]) -> T:
     """Runs `work` in a thread that is used for nothing else, and returns its result or raises its error."""
     loop = asyncio.get_running_loop()
     done: asyncio.Future[T] = loop.create_future()
@@ -189,7 +185,7 @@ async def run_in_own_thread(work: Callable[[], T]) -> T:
     return await done
 
 
-def _resolve_future(future: asyncio.Future[T], result: T | None, error: BaseException | None) -> None:
+def _resolve_future[T](future: asyncio.Future[T], result: T | None, error: BaseException | None) -> None:
     """Completes the future with the error if given, or else the result, unless it is cancelled."""
     if future.cancelled():
         return

@@ -1,7 +1,5 @@
 """Connects to a pod's loopback from inside its network namespace, so that nothing else can be reached."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -4,8 +4,6 @@ A Service's name resolves to its own address, that of a headless one to the addr
 several addresses has a line for each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from faultlab_kube.objects import Object

@@ -12,8 +12,6 @@ The table is in the client's own network namespace (docs/decisions/embedded.md),
 bridge with the addresses of both pods.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -3,8 +3,6 @@
 A world in which all Services are headless has no rules, and no connection tracking.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

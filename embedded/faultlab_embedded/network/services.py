@@ -1,7 +1,5 @@
 """Services' addresses, and where connections to them go. Pure."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterator, Mapping
 from ipaddress import ip_address, ip_network

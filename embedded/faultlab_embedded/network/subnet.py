@@ -4,8 +4,6 @@ Pod addresses exist only inside the world. A client that dials one from outside 
 and must not reach another host that way.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from ipaddress import IPv4Network

@@ -1,7 +1,5 @@
 """Distributes a container's output to its log and to `kubectl attach` clients."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator

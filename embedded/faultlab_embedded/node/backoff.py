@@ -1,7 +1,5 @@
 """Restart back-off for containers. Pure."""
 
-from __future__ import annotations
-
 INITIAL_S = 10.0
 MAX_S = 300.0
 RESET_AFTER_S = 600.0

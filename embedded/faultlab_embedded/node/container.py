@@ -1,7 +1,5 @@
 """One container of a pod: started, probed, restarted with back-off, stopped."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -1,7 +1,5 @@
 """Settings and services shared by all parts of the node."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -3,8 +3,6 @@
 No I/O, apart from the lookup function that is passed in.
 """
 
-from __future__ import annotations
-
 import base64
 import math
 import re

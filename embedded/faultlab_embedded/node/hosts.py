@@ -1,7 +1,5 @@
 """Keeps /etc/hosts of every running pod in step with the Services and Endpoints."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The images of a world: fixed ones that map to local directories, and those that are pulled."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

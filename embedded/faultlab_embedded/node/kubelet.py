@@ -3,8 +3,6 @@
 The package's docstring lists its features.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence

@@ -5,8 +5,6 @@ file over 10 MiB becomes `FILE.old` (replacing an older one) and a new one is be
 between 10 and 20 MiB of its latest output.
 """
 
-from __future__ import annotations
-
 import asyncio
 import mmap
 import os

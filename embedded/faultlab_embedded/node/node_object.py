@@ -1,7 +1,5 @@
 """The Node object `embedded` and its heartbeat."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import platform

@@ -1,7 +1,5 @@
 """The node's name and its directory under /run; a separate module because early startup needs them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 NODE_NAME = "embedded"

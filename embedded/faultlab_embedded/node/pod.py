@@ -1,7 +1,5 @@
 """One pod on the node: volumes, sandbox, init containers, sidecars, containers, and cleanup."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Mapping, Sequence

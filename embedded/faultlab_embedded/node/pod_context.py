@@ -1,7 +1,5 @@
 """What a container needs from its pod, and how its process is launched from that."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Protocol

@@ -4,14 +4,12 @@ Without root there are no cgroups and no raising of priorities, so the ordinary 
 also makes them yield to every other program on the machine, so it is done only on a crowded node.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from faultlab_embedded.node.static import is_static
 
@@ -27,9 +25,6 @@ _MAX_RETRIES: Final = 1200
 class _Process(Protocol):
     pid: int
     exited: asyncio.Future[int]
-
-
-ProcessT = TypeVar("ProcessT", bound=_Process)
 
 
 def get_crowded_niceness(pod: Mapping[str, Any]) -> int:
@@ -52,7 +47,9 @@ class Priorities:
         """
         return get_crowded_niceness(pod) if self._is_crowded else 0
 
-    async def start(self, pod: Mapping[str, Any], launch: Callable[[int], Awaitable[ProcessT]]) -> ProcessT:
+    async def start[ProcessT: _Process](
+        self, pod: Mapping[str, Any], launch: Callable[[int], Awaitable[ProcessT]]
+    ) -> ProcessT:
         """Starts a container of the pod by calling `launch` with its niceness.
 
         Once the node is crowded, the earlier containers are made as nice. That cannot be undone without root.

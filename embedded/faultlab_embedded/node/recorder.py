@@ -1,7 +1,5 @@
 """Records the Events of the node and the controllers; a repeated Event increments its count."""
 
-from __future__ import annotations
-
 import logging
 import secrets
 from collections import OrderedDict

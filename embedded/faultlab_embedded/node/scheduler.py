@@ -1,7 +1,5 @@
 """The scheduler: there is one node, and only scheduling gates and a nodeSelector keep a pod from it."""
 
-from __future__ import annotations
-
 import logging
 
 from faultlab_embedded.kinds.conditions import get_condition

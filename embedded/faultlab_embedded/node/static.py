@@ -1,7 +1,5 @@
 """Static pods: given to the node with the world, shown in the API as mirror pods."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """The pod's status computed from its containers' states. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

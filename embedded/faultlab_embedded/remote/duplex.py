@@ -1,7 +1,5 @@
 """A raw bidirectional stream over an upgraded HTTP connection, which carries SPDY."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from typing import Protocol

@@ -1,7 +1,5 @@
 """Multiplexes SPDY streams over a connection, and carries the channels of exec and attach on them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Collection
@@ -40,7 +38,7 @@ class Multiplexer:
                         return
                     else:
                         yield frame
-            except (spdy.SpdyError, ConnectionError):
+            except spdy.SpdyError, ConnectionError:
                 return
 
     async def accept(self, stream: int) -> None:

@@ -1,7 +1,5 @@
 """Forwards a client's connections to a pod's ports."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -278,7 +276,9 @@ async def forward_channels(socket: web.WebSocketResponse, pod: ForwardablePod, p
     async def forward_all() -> None:
         for channels, port in zip(port_channels, ports, strict=True):
             await channels.begin(port)
-        await asyncio.gather(*map(_forward_connection, [pod] * len(ports), ports, inboxes, port_channels))
+        await asyncio.gather(
+            *map(_forward_connection, [pod] * len(ports), ports, inboxes, port_channels, strict=False)
+        )
 
     async def read() -> None:
         while (message := await socket.receive()).type is aiohttp.WSMsgType.BINARY:

@@ -1,7 +1,5 @@
 """Connects an exec or attach client to a program until either ends."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Awaitable, Mapping
@@ -105,7 +103,7 @@ def parse_terminal_size(message: bytes) -> tuple[int, int] | None:
     try:
         size = json.loads(message)
         columns, rows = int(size["Width"]), int(size["Height"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None
     return (columns, rows) if 0 < columns <= MAX_TERMINAL_SIZE and 0 < rows <= MAX_TERMINAL_SIZE else None
 

@@ -4,8 +4,6 @@ Streams are opened, accepted, written, half-closed and reset. There is no flow c
 priorities: neither Kubernetes' clients nor its servers heed them. Draft: "SPDY Protocol - Draft 3.1".
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The schemas of the built-in kinds (`builtin.json`, written by `generate`)."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Any

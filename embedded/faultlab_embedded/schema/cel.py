@@ -1,7 +1,5 @@
 """Applies the CEL rules of a schema (`x-kubernetes-validations`) to objects, as kube-apiserver does."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable

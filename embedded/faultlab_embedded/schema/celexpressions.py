@@ -3,8 +3,6 @@
 cel-python is slow to import and to set up, so both wait for the first expression.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Any

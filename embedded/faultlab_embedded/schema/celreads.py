@@ -4,15 +4,13 @@ A rule about `self.status.pod` gives the same result whatever else the status co
 saves converting it, and lets the rule recognize an input that it has seen before.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
-from typing import Any, TypeAlias
+from typing import Any
 
 from faultlab_embedded.schema.celexpressions import escape
 
-Reads: TypeAlias = "dict[str, Reads] | None"
+type Reads = dict[str, Reads] | None
 """The fields that are read, each with what is read of it. None stands for the whole value."""
 
 _PATH = re.compile(

@@ -4,8 +4,6 @@ Types are not inferred, so a rule that adds a number to a string fails only when
 `self` that the schema does not have are found here.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Any

@@ -6,8 +6,6 @@ Source: Go's `encoding/json` and apimachinery's types with a decoder of their ow
 IntOrString).
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from datetime import UTC, datetime

@@ -17,7 +17,7 @@ def find_all(path: str, obj: dict[str, Any]) -> list[Any]:
 
 
 @lru_cache(maxsize=1024)
-def _compile(path: str) -> "JSONPath | CompoundJSONPath":
+def _compile(path: str) -> JSONPath | CompoundJSONPath:
     r"""Compiles a path. A name such as `.a\.b/c` is not valid in RFC 9535, so each is put in brackets."""
     import jsonpath  # It takes 35 ms, and only tables need it.
 

@@ -3,8 +3,6 @@
 The numbers of the fields are in `protobuf.json`; `tools/protobuf_fields.py` says how its entries read.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import json

@@ -3,8 +3,6 @@
 Source: apimachinery `api/resource`. As there, precision finer than a billionth is rounded up.
 """
 
-from __future__ import annotations
-
 import re
 from decimal import ROUND_UP, Decimal
 from typing import Any

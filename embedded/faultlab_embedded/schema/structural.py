@@ -4,8 +4,6 @@ Source: kubernetes.io, "Extend the Kubernetes API with CustomResourceDefinitions
 with the schema of their CRD, and for built-in kinds with the schemas of `builtin`.
 """
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

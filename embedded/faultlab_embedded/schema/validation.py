@@ -1,7 +1,5 @@
 """Validates a value against a structural schema, with the messages of kube-apiserver (kube-openapi)."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import ipaddress
@@ -247,7 +245,7 @@ def _can_parse(parse: Callable[[str], object], value: str) -> bool:
     """Returns whether `parse` accepts the value without raising a ValueError."""
     try:
         parse(value)
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         return False
     return True
 

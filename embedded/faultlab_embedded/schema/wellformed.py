@@ -1,7 +1,5 @@
 """Checks that a CRD's schema is structural and consistent."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from copy import deepcopy
 

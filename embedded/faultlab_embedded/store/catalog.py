@@ -1,7 +1,5 @@
 """The served resources: their names in every spelling that clients use, and each one's behaviour."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Protocol

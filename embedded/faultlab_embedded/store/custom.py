@@ -1,7 +1,5 @@
 """Custom resources: from a CustomResourceDefinition to a resource that is served and checked."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

@@ -5,8 +5,6 @@ loss of power soon afterwards. Every write also moves the version, in the same t
 resourceVersions survive a restart.
 """
 
-from __future__ import annotations
-
 import contextlib
 import sqlite3
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Decides when an object is deleted: at once, after a grace period, or when its last finalizer is removed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from faultlab_embedded.schema.times import now_rfc3339

@@ -4,8 +4,6 @@ Wording follows kube-apiserver (apimachinery's `api/errors` and `util/validation
 people match on it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The error messages match too, since kubectl shows them. Source: apimachinery's `labels/selector.go`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -5,8 +5,6 @@ woken; a watcher that falls behind the log's bound finds its position gone and g
 reader can make the server grow, and a write costs one append and one wake-up for each watcher.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """Validates object metadata. Source: apimachinery's `api/validation/objectmeta.go`."""
 
-from __future__ import annotations
-
 from faultlab_embedded.store import names
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import FieldError

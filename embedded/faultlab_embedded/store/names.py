@@ -1,7 +1,5 @@
 """Validates names, labels and annotations (RFC 1123 and Kubernetes' own rules)."""
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Mapping

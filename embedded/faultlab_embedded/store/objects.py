@@ -1,7 +1,5 @@
 """Handles the fields common to all objects: apiVersion, kind and the metadata that the server keeps."""
 
-from __future__ import annotations
-
 import json
 import uuid
 from collections.abc import Sequence

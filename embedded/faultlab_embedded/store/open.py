@@ -1,7 +1,5 @@
 """Opens the registry of a new or restarted world."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

@@ -6,8 +6,6 @@ changes nothing. Resources are named `plural[.group]` (`pods`, `statefulsets.app
 as on the wire, and each one that is returned is the caller's own copy.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Label and field selectors, as in `kubectl get -l` and `--field-selector`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Kind-specific storage behaviour: shape, defaults, checks, and what a write may change."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

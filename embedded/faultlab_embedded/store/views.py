@@ -1,7 +1,5 @@
 """Converts objects between their stored form and a served version."""
 
-from __future__ import annotations
-
 import msgspec
 
 from faultlab_embedded.store.catalog import Resource

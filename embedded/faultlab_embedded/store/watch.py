@@ -1,7 +1,5 @@
 """Selections of a resource's objects, and watchers that follow them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from faultlab_embedded.store.log import Change, ChangeLog, EventType, Record

@@ -1,7 +1,5 @@
 """The three classes of fields: implemented, without effect here, and unsupported."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Records the Event `Unsupported` on every object that sets a field which the world ignores."""
 
-from __future__ import annotations
-
 from faultlab_embedded.controllers.runtime import Source, get_controller_of, map_to_self
 from faultlab_embedded.node.recorder import EventRecorder
 from faultlab_embedded.store.registry import Registry

@@ -1,7 +1,5 @@
 """Finds the unsupported fields that an object sets. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The classes of the fields of all built-in kinds, by the name of their type in the schema."""
 
-from __future__ import annotations
-
 from faultlab_embedded.support import pods
 from faultlab_embedded.support.classes import FieldSupport, FieldUse, Unsupported, always, unless
 

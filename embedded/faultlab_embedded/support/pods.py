@@ -1,7 +1,5 @@
 """The classes of the fields of a pod's spec, by the name of their type in the schema."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

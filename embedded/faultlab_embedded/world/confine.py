@@ -1,7 +1,5 @@
 """Confines the world's process at startup: its mounts, its limits and its link to its parent."""
 
-from __future__ import annotations
-
 import errno
 import os
 import resource

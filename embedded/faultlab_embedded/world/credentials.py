@@ -4,8 +4,6 @@ Tokens persist across restarts of the world. Certificates are regenerated at eac
 and they name the node's current address.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import ssl

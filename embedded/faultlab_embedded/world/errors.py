@@ -1,7 +1,5 @@
 """Errors in starting, using and stopping a world."""
 
-from __future__ import annotations
-
 
 class WorldError(Exception):
     """The base of all errors in starting, using and stopping a world."""

@@ -1,7 +1,5 @@
 """The server side of `holding`: counts the clients that keep the world alive."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable
@@ -63,7 +61,7 @@ class HolderServer:
                 await writer.drain()
                 if line == "bye":
                     break
-        except (ConnectionError, ValueError):
+        except ConnectionError, ValueError:
             pass
         finally:
             writer.close()

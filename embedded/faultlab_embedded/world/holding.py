@@ -5,8 +5,6 @@ closing the connection (or dying), or by sending `bye` and receiving `ending` (i
 ends) or `staying`. The reply to `persist` is `persistent`.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Iterator

@@ -16,8 +16,6 @@ A lock cannot be stale: the kernel releases it when its holder dies, however it 
 is the one sign of life, and every other file without it is a leftover.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -191,7 +189,7 @@ class WorldHome:
         """
         try:
             return int(self.alive.read_text())
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             return None
 
     @contextmanager
@@ -223,7 +221,7 @@ class WorldHome:
         """Reads the info that a world wrote when it became ready, or None. The world may have died since."""
         try:
             return WorldInfo(**json.loads(self.info.read_text()))
-        except (FileNotFoundError, ValueError, TypeError):
+        except FileNotFoundError, ValueError, TypeError:
             return None
 
     def write_info(self, info: WorldInfo) -> None:

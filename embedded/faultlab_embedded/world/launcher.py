@@ -1,7 +1,5 @@
 """Starts a world: opens its sockets outside, spawns the supervisor, waits until all is ready."""
 
-from __future__ import annotations
-
 import json
 import os
 import select

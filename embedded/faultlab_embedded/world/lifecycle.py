@@ -1,7 +1,5 @@
 """Queries a world's status and stops it."""
 
-from __future__ import annotations
-
 import os
 import signal
 from contextlib import suppress

@@ -8,8 +8,6 @@ It forwards only GET, HEAD and POST. `/api/v1/namespaces/NS/pods/NAME:PORT/proxy
 front, and all other paths to its main port.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from urllib.parse import urlsplit
 

@@ -3,8 +3,6 @@
 PID 1 of the pods' namespace.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging

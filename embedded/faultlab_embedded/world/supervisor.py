@@ -8,8 +8,6 @@ behind. Run by the launcher as `python -m faultlab_embedded.world.supervisor FD`
 Keep the imports small: the process is forked.
 """
 
-from __future__ import annotations
-
 import errno
 import gc
 import json

@@ -5,8 +5,6 @@ learns that its input is over; `v4.channel.k8s.io` cannot. Both report how a pro
 error channel. In the earlier ones (`channel.k8s.io`, or none) that channel has plain text.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from dataclasses import dataclass

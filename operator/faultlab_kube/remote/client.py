@@ -5,8 +5,6 @@ embedded world and in clusters (where a program learns of the end of its input f
 `console` connects `execute` to this process's terminal.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -285,8 +283,6 @@ async def listen(
             on_failure(str(error))
         except ConnectionError:
             pass  # either end is gone
-        except asyncio.CancelledError:
-            pass  # the listener ends; Python 3.11 would log a cancelled connection as an error
         finally:
             writer.close()
             connections.discard(task)

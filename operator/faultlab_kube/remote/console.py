@@ -1,7 +1,5 @@
 """Connects this process's terminal to a program in a pod, like `kubectl exec -it`."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

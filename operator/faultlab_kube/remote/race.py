@@ -1,7 +1,5 @@
 """Runs tasks concurrently until the first one ends."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Coroutine

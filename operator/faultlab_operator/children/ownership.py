@@ -63,9 +63,7 @@ def is_owned_by(obj: Object, uid: str) -> bool:
     return any(owner["uid"] == uid for owner in obj["metadata"].get("ownerReferences") or ())
 
 
-async def has_leftover_volumes(
-    kube: "KubeClient", namespace: str, selector: dict[str, str], uid: str
-) -> bool:
+async def has_leftover_volumes(kube: KubeClient, namespace: str, selector: dict[str, str], uid: str) -> bool:
     """Returns whether volumes of a predecessor of the system with this uid are still waiting to be deleted.
 
     A pod that started before their deletion would get the old data. A volume without an owner does not count:
@@ -78,7 +76,7 @@ async def has_leftover_volumes(
     return False
 
 
-async def adopt_volumes(kube: "KubeClient", stateful_set: Object, pods: Sequence[Object]) -> None:
+async def adopt_volumes(kube: KubeClient, stateful_set: Object, pods: Sequence[Object]) -> None:
     """Makes the owner of a StatefulSet a second owner of these pods' volumes. Raises KubeError.
 
     The data then outlives a deletion of the StatefulSet, and is still deleted with the system.

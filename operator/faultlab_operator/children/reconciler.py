@@ -4,7 +4,7 @@ import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from pydantic import ValidationError
 
@@ -36,8 +36,6 @@ from faultlab_operator.services import Services
 CHILD_REFUSED: Final = "ChildRefused"
 WAITING_FOR_PREDECESSOR: Final = "WaitingForPredecessor"
 
-ResourceT = TypeVar("ResourceT", bound=Resource)
-
 
 class Prerequisites(NamedTuple):
     """What a system needs before its children can be applied."""
@@ -50,7 +48,7 @@ class Prerequisites(NamedTuple):
     """The labels for the Secret with its members' key. None if its members need no key."""
 
 
-class BaseReconciler(ABC, Generic[ResourceT]):
+class BaseReconciler[ResourceT: Resource](ABC):
     """Reconciles the resources of one kind of system.
 
     A subclass implements `_converge` and `_report_blocked`. If it creates children, it also overrides

@@ -16,7 +16,7 @@ Invariants: a running pod is replaced only while all others run, and a Ready pod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 from faultlab_kube.objects import get_labels, get_status
 from faultlab_operator.children.ownership import is_terminating
@@ -59,9 +59,6 @@ class MemberPod:
         return (now - parse_time(self.created_at)).total_seconds() <= STUCK_AFTER_S
 
 
-MemberT = TypeVar("MemberT", bound=MemberPod)
-
-
 def get_update_revision(stateful_set: Mapping[str, Any]) -> str | None:
     """Returns the revision of the StatefulSet's template.
 
@@ -90,7 +87,9 @@ def observe_pod(name: str, pod: Mapping[str, Any] | None, revision: str) -> Memb
     )
 
 
-def pick_next_to_restart(members: Sequence[MemberT], leader: str | None, now: datetime) -> MemberT | None:
+def pick_next_to_restart[MemberT: MemberPod](
+    members: Sequence[MemberT], leader: str | None, now: datetime
+) -> MemberT | None:
     """Returns the stale member to restart now, or None if there is none or a restart is not safe."""
     stale = [member for member in reversed(members) if member.stale and member.pod == "there"]
     stale.sort(key=lambda member: member.name == leader)

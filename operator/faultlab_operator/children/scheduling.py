@@ -89,7 +89,7 @@ def _build_anti_affinity(selector: dict[str, str], weights: dict[str, int]) -> O
     return {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": terms}}
 
 
-async def check_pod(kube: "KubeClient", child: Object) -> None:
+async def check_pod(kube: KubeClient, child: Object) -> None:
     """Raises Blocked if a Pod, or the pod of a StatefulSet, is invalid or has an unknown field.
 
     The API server accepts some StatefulSets whose pods it refuses. A rollout would then delete a member that

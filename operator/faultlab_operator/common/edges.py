@@ -7,7 +7,7 @@ them.
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
-from typing import Final, TypeAlias
+from typing import Final
 
 from faultlab.contract.run import CutEdge
 
@@ -17,7 +17,7 @@ MAX_FULLY_PROBED: Final = 32
 """A partition is probed on every edge if the system has at most this many members."""
 _CACHED_FAULTS: Final = 16
 
-SourcesByTarget: TypeAlias = Mapping[str, frozenset[str]]
+type SourcesByTarget = Mapping[str, frozenset[str]]
 """A set of directed edges, as the source pods of each target pod."""
 
 

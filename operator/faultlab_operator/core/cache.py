@@ -95,5 +95,5 @@ def _is_older(candidate: Object, known: Object) -> bool:
         return False
     try:
         return int(new["resourceVersion"]) < int(old["resourceVersion"])
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return False

@@ -100,7 +100,7 @@ class NamespaceAccess:
         try:
             policy = await self._services.kube.get("ValidatingAdmissionPolicy", "", name)
             binding = await self._services.kube.get("ValidatingAdmissionPolicyBinding", "", name)
-        except (NotFound, Refused):
+        except NotFound, Refused:
             return None
         if "Deny" not in binding["spec"]["validationActions"]:
             return None

@@ -3,7 +3,6 @@
 import asyncio
 import time
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 import aiohttp
 import msgspec
@@ -49,8 +48,6 @@ It serves these requests in order, so an early retry would only wait behind the 
 """
 
 SEARCH_TIMEOUT_S = 3.0
-
-ResponseT = TypeVar("ResponseT")
 
 
 class Agents:
@@ -129,7 +126,7 @@ class Agents:
             async with self._http.get(self._build_url(node, "/healthz"), timeout=timeout) as reply:
                 await reply.read()
                 return describe_mismatch(f"the agent of node {node}", reply.headers, "the operator")
-        except (AgentError, aiohttp.ClientError, OSError):
+        except AgentError, aiohttp.ClientError, OSError:
             return ""
 
     def _build_url(self, node: str, path: str) -> str:
@@ -185,7 +182,7 @@ class Agents:
         timeout = REQUEST_TIMEOUT_S + wanted.wait_ms / 1000
         return await self._request("POST", node, "/v1/probes/collect", wanted, CollectedProbes, timeout)
 
-    async def post(
+    async def post[ResponseT](
         self, node: str, path: str, body: msgspec.Struct, answer: type[ResponseT], wait_ms: int = 0
     ) -> ResponseT:
         """Sends any other request; `wait_ms` is the time that the agent is expected to spend on it."""
@@ -205,7 +202,7 @@ class Agents:
             elif wanted is not None:  # A quick read does not show that the next change will be quick.
                 self._slow_nodes.discard(node)
 
-    async def _request(
+    async def _request[ResponseT](
         self,
         method: str,
         node: str,

@@ -44,7 +44,7 @@ class _Route(NamedTuple):
     directions: int
 
 
-async def find_services(kube: "KubeClient", status: FaultStatus) -> list[ServiceAt]:
+async def find_services(kube: KubeClient, status: FaultStatus) -> list[ServiceAt]:
     """Returns up to `MAX_SERVICES` Services with a cluster IP that select a pod at one of the fault's edges.
 
     Raises NotYet if the API server cannot list them.

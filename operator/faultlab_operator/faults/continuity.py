@@ -93,7 +93,7 @@ class ContinuityTracker:
                     del self._scope_at_choice[fault.id]  # So that the replacement is reported at once.
                 return
             await record_services(services, *moved)
-        except (NotYet, Refusal):
+        except NotYet, Refusal:
             return
         kind = FAULTS[fault.kind_name]
         before = FAULTS[fault.kind_name].touches(fault)
@@ -128,7 +128,7 @@ class ContinuityTracker:
             if not (joined := kind.admit(extended, scope)):
                 return
             await record_services(services, extended.status, scope)
-        except (NotYet, Refusal):
+        except NotYet, Refusal:
             return
         fault.status = extended.status
         fault.status.does = kind.describe(fault)[:1024]

@@ -11,7 +11,7 @@ import random
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
@@ -38,12 +38,11 @@ LEASE_MS: Final = 3000
 It is renewed each second, and an injection that nobody renews ends when it expires.
 """
 
-FaultT = TypeVar("FaultT", bound=FaultResource)
-T = TypeVar("T")
-
 
 class AgentClient(Protocol):
-    async def post(self, node: str, path: str, body: msgspec.Struct, answer: type[T], wait_ms: int = 0) -> T:
+    async def post[T](
+        self, node: str, path: str, body: msgspec.Struct, answer: type[T], wait_ms: int = 0
+    ) -> T:
         """Sends a request that takes the agent up to `wait_ms`. Raises AgentError."""
 
 
@@ -65,7 +64,7 @@ class Members:
 class Scope:
     """The current possible targets of a fault: one system's pods in one namespace."""
 
-    system: "Key"
+    system: Key
     members: tuple[str, ...]
     """The members that the selector matches, in order."""
     load_pods: tuple[str, ...]
@@ -89,7 +88,7 @@ class Scope:
     """The name of each member's workload, where the lab did not make the pods."""
     by_traffic: Sequence[str] | None = None
     """The members that carry traffic, the busiest first; None if that was not measured."""
-    nodes: Mapping[str, "Object"] = field(default_factory=dict)
+    nodes: Mapping[str, Object] = field(default_factory=dict)
     """All of the cluster's Nodes by name, for a fault on nodes."""
 
     @property
@@ -167,8 +166,8 @@ class StatusWriter(Protocol):
 class ApiPass(NamedTuple):
     """The context of one reconcile pass of an `ApiFault`."""
 
-    kube: "KubeClient"
-    clock: "Clock"
+    kube: KubeClient
+    clock: Clock
     write: StatusWriter
     ending: bool
     """Whether the heal was requested, or the fault is no longer allowed.
@@ -177,26 +176,26 @@ class ApiPass(NamedTuple):
     """
 
 
-class ApiFault(NamedTuple, Generic[FaultT]):
+class ApiFault[FaultT: FaultResource](NamedTuple):
     """A fault that the operator carries out with its own rights on the API server, without agents."""
 
-    prepare: Callable[["KubeClient", FaultT], Awaitable[None]]
+    prepare: Callable[[KubeClient, FaultT], Awaitable[None]]
     """Completes the choice in the status, and changes nothing else. Raises Refusal and NotYet."""
     step: Callable[[FaultT, ApiPass], Awaitable[float | None]]
     """Advances the fault by one pass, from the stored choice to the verified heal.
 
     Returns the seconds until the next pass.
     """
-    find_successors: (
-        Callable[["KubeClient", FaultT, datetime], Awaitable[dict[str, "Object | None"]]] | None
-    ) = None
+    find_successors: Callable[[KubeClient, FaultT, datetime], Awaitable[dict[str, Object | None]]] | None = (
+        None
+    )
     """Returns the pods that are in the targets' places at the given time, by name.
 
     A workload that still lacks a pod is listed with None.
     """
     applies: Callable[[FaultT], bool] = lambda _: True
     """Returns whether the fault is carried out this way, if agents carry out the kind's other faults."""
-    sweep: Callable[["Services"], Coroutine[Any, Any, None]] | None = None
+    sweep: Callable[[Services], Coroutine[Any, Any, None]] | None = None
     """Runs as long as the operator, and undoes what deleted faults have left in the API server."""
 
 
@@ -226,13 +225,13 @@ class TimelineFault(NamedTuple):
     entry: int
     """The index in the timeline."""
     fault: FaultResource
-    kind: "FaultKind[Any]"
+    kind: FaultKind[Any]
 
 
 class RunContext(Protocol):
     """A `RunHook`'s access to its run and to the agents."""
 
-    clock: "Clock"
+    clock: Clock
     faults: Sequence[TimelineFault]
     """The timeline's faults whose kind `acts_throughout_run`, except dry runs and other namespaces'."""
 
@@ -269,12 +268,12 @@ class RunHook(Protocol):
         """Stops the work, perhaps more than once. Unless `is_over`, the next operator goes on with it."""
 
 
-async def _skip_probes(_agents: "Agents", _fault: FaultResource, _scope: Scope, _active: bool) -> Proof:
+async def _skip_probes(_agents: Agents, _fault: FaultResource, _scope: Scope, _active: bool) -> Proof:
     """Returns a proof that does not hold, for a kind of fault that has no probes."""
     return Proof(False, "this kind of fault has no probes")
 
 
-class Variant(NamedTuple, Generic[FaultT]):
+class Variant[FaultT: FaultResource](NamedTuple):
     """A use of a kind that needs more of a node than the kind's other uses."""
 
     name: str
@@ -286,7 +285,7 @@ class Variant(NamedTuple, Generic[FaultT]):
     applies: Callable[[FaultT], bool]
 
 
-class FaultKind(NamedTuple, Generic[FaultT]):
+class FaultKind[FaultT: FaultResource](NamedTuple):
     """The definition of one kind of fault. Each has a folder beside this module, and a line in `FAULTS`."""
 
     resource: type[FaultT]
@@ -316,7 +315,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
 
     An injection's id is `fault.id`, and its lease is LEASE_MS.
     """
-    prove: Callable[["Agents", FaultT, Scope, bool], Awaitable[Proof]] = _skip_probes
+    prove: Callable[[Agents, FaultT, Scope, bool], Awaitable[Proof]] = _skip_probes
     """Measures whether the fault is active or, if the last argument is False, whether nothing is left of it.
     Raises AgentError when that cannot be measured now."""
     obstacles: frozenset[str] = frozenset()
@@ -335,7 +334,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     moves_clocks: bool = False
     aftermath_s: float = 0.0
     """A container restart up to this long after the heal is still attributed to the fault."""
-    measure: Callable[["Agents", FaultT, Scope], Awaitable[None]] | None = None
+    measure: Callable[[Agents, FaultT, Scope], Awaitable[None]] | None = None
     """Updates `status.measured` and the kind's own figures: regularly while the fault is active, and just
     before and after the heal, when the agents may already have dropped it. Raises AgentError."""
     nemesis: tuple[NemesisFault, ...] = ()
@@ -344,9 +343,9 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """How much longer than usual the heal may take to show in the proof."""
     api: ApiFault[FaultT] | None = None
     admission: Admission | None = None
-    check_installation: Callable[["Services"], None] = lambda _: None
+    check_installation: Callable[[Services], None] = lambda _: None
     """Raises Refusal if this installation allows no fault of the kind. `check_consent` must do so too."""
-    check_consent: Callable[["Services", FaultT], None] = lambda _services, _fault: None
+    check_consent: Callable[[Services, FaultT], None] = lambda _services, _fault: None
     """Raises Refusal if the fault, with what it has chosen so far, is not allowed. An active fault then ends.
 
     Only for a kind with `admission`. Called very often, so it reads only the cache.
@@ -356,7 +355,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
 
     Only for a kind that replaces pods.
     """
-    look_up: Callable[["Services", "Agents", FaultT, Scope], Awaitable[None]] | None = None
+    look_up: Callable[[Services, Agents, FaultT, Scope], Awaitable[None]] | None = None
     """Completes the choice in the status with data that needs a request, such as a name's addresses.
 
     Called after `choose`, and then regularly. Raises Refusal and NotYet, which matter only before the fault
@@ -380,7 +379,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     run_hook: Callable[[RunContext], RunHook] | None = None
     """Creates the kind's hook for a run. Every run gets one, whatever its faults."""
     verdict_hooks: VerdictHooks = VerdictHooks()
-    shift_end_ms: Callable[["Services", FaultT], float] = lambda _services, _fault: 0
+    shift_end_ms: Callable[[Services, FaultT], float] = lambda _services, _fault: 0
     """Returns how much later than planned the fault ends as things stand; negative if it ends earlier.
 
     The result at the injection sets the latest end. Later results can only bring that forward.

@@ -53,7 +53,7 @@ class ProbeRound:
 
 
 async def probe(
-    agents: "Agents",
+    agents: Agents,
     pods: Mapping[str, PodLocation],
     cut: Collection[Edge],
     uncut: Collection[Edge],
@@ -94,7 +94,7 @@ def _list_paths(edges: Collection[Edge], pods: Mapping[str, PodLocation]) -> fro
 
 
 async def _open_sockets(
-    agents: "Agents", pods: Mapping[str, PodLocation], paths: Collection[ProbePath]
+    agents: Agents, pods: Mapping[str, PodLocation], paths: Collection[ProbePath]
 ) -> dict[str, ProbeSocket]:
     """Opens a socket in each target pod, and returns them by pod name.
 
@@ -121,9 +121,7 @@ def _check_sockets(
             raise AgentError(f"no probe socket in pod {name} on node {pods[name].node}: {cause}")
 
 
-async def _close(
-    agents: "Agents", pods: Mapping[str, PodLocation], sockets: Mapping[str, ProbeSocket]
-) -> None:
+async def _close(agents: Agents, pods: Mapping[str, PodLocation], sockets: Mapping[str, ProbeSocket]) -> None:
     """Closes the probe sockets of a failed round, which would otherwise exhaust a node's limit within
     seconds.
     """
@@ -139,7 +137,7 @@ async def _close(
 
 
 async def _send(
-    agents: "Agents",
+    agents: Agents,
     pods: Mapping[str, PodLocation],
     sockets: Mapping[str, ProbeSocket],
     nonces: Mapping[str, ProbePath],
@@ -154,7 +152,7 @@ async def _send(
 
 
 async def _collect(
-    agents: "Agents",
+    agents: Agents,
     pods: Mapping[str, PodLocation],
     sockets: Mapping[str, ProbeSocket],
     nonces: Mapping[str, ProbePath],

@@ -25,7 +25,7 @@ class EdgeMatrix(Model):
     )
 
     @classmethod
-    def of(cls, sources: edges.SourcesByTarget) -> "EdgeMatrix":
+    def of(cls, sources: edges.SourcesByTarget) -> EdgeMatrix:
         """Packs edges, given as the sources for each target, into a matrix."""
         pods, rows = edges.to_matrix(sources)
         return cls(pods=pods, rows=rows)

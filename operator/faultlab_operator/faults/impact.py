@@ -43,7 +43,7 @@ def find_replaced_pods(fault: FaultResource, cache: Cache) -> list[str]:
     """
     try:
         scope = find_scope(fault, cache)
-    except (NotYet, Refusal):
+    except NotYet, Refusal:
         return []
     if scope.system.kind != EXTERNAL_SYSTEM_KIND:
         return []
@@ -114,7 +114,7 @@ def _iter_extra_pods(
     """Yields the unaffected successors in workloads whose earlier pods were all affected."""
     try:
         scope = find_scope(fault, cache)
-    except (NotYet, Refusal):
+    except NotYet, Refusal:
         return
     new = {pod.name for pod in replacement.successors}
     earlier = {name: scope.workloads.get(name) for name in scope.members if name not in new}

@@ -166,7 +166,6 @@ class NodeLease:
             pause -= self._clock.monotonic() - started
             idle = not self.wanted and (self.is_settled or self._clock.monotonic() >= self.free_at())
             with contextlib.suppress(TimeoutError):
-                # Not wait_for: Python 3.11's loses a cancellation that comes as the event is set.
                 async with asyncio.timeout(None if idle else max(0.0, pause)):
                     await self._wake.wait()
 

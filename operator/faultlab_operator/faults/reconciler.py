@@ -593,7 +593,7 @@ class FaultReconciler:
                     await self._continuity.note_replacement(fault, write, self._services.cache)
                 return False
             await record_services(self._services, status, scope)
-        except (NotYet, Refusal):
+        except NotYet, Refusal:
             return False
         fault.status = status
         if not fault.spec.triggered:

@@ -96,7 +96,7 @@ async def _find_targets(services: Services, fault: FaultResource) -> dict[str, O
         return await api.find_successors(services.kube, fault, services.clock.now())
     try:
         members = find_scope(fault, cache).members
-    except (NotYet, Refusal):
+    except NotYet, Refusal:
         members = ()
     # A fault on links involves every member, so it answers only for those that were restarted under it.
     names = {pod.name for pod in fault.status.restarts} if fault.spec.on_links else kind.touches(fault)

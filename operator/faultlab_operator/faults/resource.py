@@ -496,7 +496,7 @@ class ContainerStatus(TargetedStatus):
         """The targets' names, labelled with their containers and separated by commas."""
         return ", ".join(label_with_containers(self.targets, self.container_names))
 
-    def shared_with(self, other: "ContainerStatus") -> list[str]:
+    def shared_with(self, other: ContainerStatus) -> list[str]:
         """Returns the targets in which both faults hit the same container, formatted for messages."""
         own_containers = self.container_names
         other_containers = other.container_names

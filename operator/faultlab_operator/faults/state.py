@@ -116,7 +116,7 @@ def seconds_until_begin(fault: FaultResource, now: datetime) -> float:
     """Returns the seconds until the time in the annotation BEGIN_AT, or 0 without a valid one."""
     try:
         return (parse_time(fault.metadata.annotations[BEGIN_AT]) - now).total_seconds()
-    except (KeyError, ValueError, TypeError):
+    except KeyError, ValueError, TypeError:
         return 0.0
 
 

@@ -23,7 +23,7 @@ class FaultStatusWriter:
         self,
         services: Services,
         fault: FaultResource,
-        posting: "set[asyncio.Task[None]]",
+        posting: set[asyncio.Task[None]],
     ) -> None:
         self.fault = fault
         self._posting = posting

@@ -190,7 +190,7 @@ def hand_over(
     try:
         kind.choose(before, scope, ())
         kind.choose(after, renamed, ())
-    except (NotYet, Refusal):
+    except NotYet, Refusal:
         return None
     if (before.status.severed, before.status.degraded) != (fault.status.severed, fault.status.degraded):
         return None

@@ -105,7 +105,7 @@ class LiveViews:
                 cut += () if fault.status.lifted else fault.status.severed
         return tuple(cut)
 
-    def _get_tail(self, directory: Path) -> "_EventTail":
+    def _get_tail(self, directory: Path) -> _EventTail:
         """Returns the reader of a run's event file, creating it if needed.
 
         Keeps the last `MAX_TAILS` used.

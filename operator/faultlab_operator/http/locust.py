@@ -202,7 +202,7 @@ async def _stream_response(
         async for chunk in upstream.content.iter_any():
             await response.write(chunk)
         await response.write_eof()
-    except (aiohttp.ClientError, TimeoutError, OSError):
+    except aiohttp.ClientError, TimeoutError, OSError:
         # Part of the response is already sent, so only a broken connection can show that it is incomplete.
         if request.transport is not None:
             request.transport.abort()

@@ -36,7 +36,7 @@ class Window:
     def contains(self, time_ns: int) -> bool:
         return self.start_ns <= time_ns < self.end_ns
 
-    def overlap_ns(self, other: "Window") -> int:
+    def overlap_ns(self, other: Window) -> int:
         """Returns how long the two windows overlap, or 0 if they do not."""
         return max(min(self.end_ns, other.end_ns) - max(self.start_ns, other.start_ns), 0)
 

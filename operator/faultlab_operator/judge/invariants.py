@@ -23,7 +23,7 @@ from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.judge.phases import find_phases
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.checks import ByT, Check, Invariant, Measure, Measurement
+from faultlab_operator.systems.checks import Check, Invariant, Measure, Measurement
 from faultlab_operator.systems.contract import Judge, System, SystemRun
 from faultlab_operator.systems.system_run import Ending
 
@@ -31,7 +31,7 @@ MAX_OFFENDING_EVENTS = 20
 """The limit on the events kept as evidence. People read them, and the first violations are enough."""
 
 
-def collect_system_checks(decider: type[ByT]) -> dict[str, Check[ByT]]:
+def collect_system_checks[ByT](decider: type[ByT]) -> dict[str, Check[ByT]]:
     """Returns the checks of all kinds of system that have this type of decider, by name."""
     checks: dict[str, Check[ByT]] = {}
     for system in SYSTEMS.values():

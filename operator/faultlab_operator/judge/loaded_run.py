@@ -126,7 +126,7 @@ class RecordedRun:
         never_completed = (operation.start for operation in self.operations if operation.completion is None)
         return min(self.gaps[0].time_ns, next(never_completed, math.inf))
 
-    def cut_at_gaps(self) -> "RecordedRun":
+    def cut_at_gaps(self) -> RecordedRun:
         """Returns the run with its operations as they stood at the first gap."""
         store = OperationTable if isinstance(self.operations, OperationTable) else OperationList
         return dataclasses.replace(self, operations=store(cut_at_gaps(self.operations, self.gaps)))

@@ -25,7 +25,7 @@ def read_verdict(directory: Path) -> VerdictDocument | None:
         from faultlab_operator.judge.verdict_upgrade import upgrade_verdict
 
         return upgrade_verdict(decode_stored(content, dict[str, Any]))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except (OSError, msgspec.DecodeError) as error:
         raise RecordError(f"{path} is not a verdict that Faultlab can read: {error}") from error

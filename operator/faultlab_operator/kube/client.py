@@ -82,15 +82,15 @@ class KubeClient:
         await self._open_clients.aclose()
 
     @cached_property
-    def _api(self) -> "DynamicClient":
+    def _api(self) -> DynamicClient:
         return self._connect(MAX_CONNECTIONS)
 
     @cached_property
-    def _log_api(self) -> "DynamicClient":
+    def _log_api(self) -> DynamicClient:
         """Logs have their own connection pool, so that no other request ever waits for a stream."""
         return self._connect(MAX_LOG_CONNECTIONS)
 
-    def _connect(self, max_connections: int) -> "DynamicClient":
+    def _connect(self, max_connections: int) -> DynamicClient:
         """Returns a client with its own connection pool. Each request must bring the credential."""
         from kubernetes.aio.client import ApiClient, Configuration
         from kubernetes.aio.dynamic import DynamicClient
@@ -242,7 +242,7 @@ class KubeClient:
             written = await self._call(
                 "PATCH", path, body=patch, content_type="application/json-patch+json", query=query
             )
-        except (NotFound, Conflict):
+        except NotFound, Conflict:
             return False
         except Refused:
             if await self._is_gone(kind, namespace, name, uid):
@@ -277,7 +277,7 @@ class KubeClient:
         body = wire.delete_options(uid, grace_seconds)
         try:
             await self._call("DELETE", self._resources[kind].build_path(namespace, name), body=body)
-        except (NotFound, Conflict):
+        except NotFound, Conflict:
             return False
         return True
 
@@ -363,7 +363,7 @@ class KubeClient:
 
     @asynccontextmanager
     async def _request(
-        self, api: "DynamicClient", method: str, path: str, headers: dict[str, str], **options: Any
+        self, api: DynamicClient, method: str, path: str, headers: dict[str, str], **options: Any
     ) -> AsyncIterator[aiohttp.ClientResponse]:
         """Sends a request with the credential, and yields its response. `options` are the library's.
 
@@ -394,7 +394,7 @@ class KubeClient:
             raise Unavailable(0, "NoAnswer", message) from error
 
     async def _send(
-        self, api: "DynamicClient", method: str, path: str, headers: dict[str, str], options: dict[str, Any]
+        self, api: DynamicClient, method: str, path: str, headers: dict[str, str], options: dict[str, Any]
     ) -> aiohttp.ClientResponse:
         """Sends the request once.
 
@@ -414,7 +414,7 @@ class KubeClient:
         return response
 
 
-def _to_kube_error(method: str, path: str, refusal: "ApiException") -> KubeError:
+def _to_kube_error(method: str, path: str, refusal: ApiException) -> KubeError:
     """Converts an error response to NotFound, Conflict, Refused or else Unavailable, by its status code.
 
     The body may be a Status document or anything else.

@@ -58,7 +58,7 @@ class KopfLogin(kopf.ConnectionInfo):  # type: ignore[misc]
     __hash__ = object.__hash__
 
     @classmethod
-    def from_connection(cls, connection: KubeConnection, refused: Credential | None = None) -> "KopfLogin":
+    def from_connection(cls, connection: KubeConnection, refused: Credential | None = None) -> KopfLogin:
         """Returns a login with the current credential. Blocks while a credential plugin runs.
 
         `refused` is the previous credential, if the API server rejected it. Raises CredentialsError.

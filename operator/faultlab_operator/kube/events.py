@@ -95,7 +95,7 @@ class EventRecorder:
         return tokens >= 1
 
 
-def _remember(store: "OrderedDict[Any, Any]", key: Any, value: Any) -> None:
+def _remember(store: OrderedDict[Any, Any], key: Any, value: Any) -> None:
     """Stores the value, and evicts the least recently stored entries beyond `MAX_REMEMBERED`."""
     store[key] = value
     store.move_to_end(key)

@@ -110,7 +110,7 @@ class LeaderLock:
         try:
             await self._write(self._election.build_claim(format_time(self._clock.now())))
             return True
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             with suppress(KubeError, TimeoutError):
                 await self._read()
         except (KubeError, TimeoutError) as error:

@@ -54,7 +54,7 @@ APP_NAME: Final = "app.kubernetes.io/name"
 AGENT_APP: Final = "faultlab-agent"
 
 
-def is_ours(kind: str, labels: "dict[str, str] | None") -> bool:
+def is_ours(kind: str, labels: dict[str, str] | None) -> bool:
     """Returns False for a Pod or StatefulSet that is neither the lab's own nor an agent, else True."""
     if kind not in ("Pod", "StatefulSet"):
         return True

@@ -20,7 +20,7 @@ MIN_KEY_BYTES: Final = 16
 RANDOM_BYTES: Final = 32
 
 
-async def establish_key(kube: "KubeClient", namespace: str, name: str, size: int = RANDOM_BYTES) -> str:
+async def establish_key(kube: KubeClient, namespace: str, name: str, size: int = RANDOM_BYTES) -> str:
     """Returns the key in a Secret of the lab, which is first created with `size` random bytes if missing.
 
     Raises SecretUnusable or KubeError.
@@ -31,7 +31,7 @@ async def establish_key(kube: "KubeClient", namespace: str, name: str, size: int
 
 
 async def establish_secret(
-    kube: "KubeClient", metadata: dict[str, Any], size: int = RANDOM_BYTES
+    kube: KubeClient, metadata: dict[str, Any], size: int = RANDOM_BYTES
 ) -> dict[str, Any]:
     """Returns the Secret that `metadata` names. A missing one is created, with a key of `size` random bytes.
 

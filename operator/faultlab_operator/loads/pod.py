@@ -309,7 +309,7 @@ def _read_planned_mixes(load: LoadTest) -> tuple[Mix, ...]:
     """Returns the mixes that the load's Scenario put in an annotation; none for a LoadTest on its own."""
     try:
         return msgspec.json.decode(load.metadata.annotations[PLANNED_MIXES], type=tuple[Mix, ...])
-    except (KeyError, msgspec.DecodeError):
+    except KeyError, msgspec.DecodeError:
         return ()
 
 
@@ -317,7 +317,7 @@ def _read_timeouts(load: LoadTest) -> Timeouts:
     """Returns the timeouts that the load's Scenario put in an annotation; none for a LoadTest on its own."""
     try:
         return msgspec.json.decode(load.metadata.annotations[TIMEOUTS], type=Timeouts)
-    except (KeyError, msgspec.DecodeError):
+    except KeyError, msgspec.DecodeError:
         return Timeouts()
 
 

@@ -8,13 +8,13 @@ traffic only once that has been observed, because a run whose targets carried no
 import statistics
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 from faultlab_chaos.contract.metering import CONNECT
 from faultlab_operator.metering.series import Series, Span
 from faultlab_operator.metering.traces import Flow, Shape
 
-TrafficClass: TypeAlias = Literal["work", "chatter", "unclear", "pending"]
+type TrafficClass = Literal["work", "chatter", "unclear", "pending"]
 """The class of a stream of messages. `chatter` is background traffic.
 
 `pending` is unclear so far, and may turn out to be background traffic if the measurement goes on.

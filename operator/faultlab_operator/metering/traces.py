@@ -50,7 +50,7 @@ class Shape(NamedTuple):
     sent: bool
     size: int
 
-    def resembles(self, other: "Shape") -> bool:
+    def resembles(self, other: Shape) -> bool:
         """Returns whether two shapes count as the same kind of message.
 
         Small sizes must be equal, because a job may be only one byte longer than an empty response. Large

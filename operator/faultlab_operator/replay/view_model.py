@@ -110,7 +110,7 @@ def get_placements(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
     """Returns each member's role and component in its system; empty if the manifest is invalid."""
     try:
         return SYSTEMS[manifest["kind"]].topology.places(manifest)
-    except (ValidationError, KeyError):
+    except ValidationError, KeyError:
         return {}
 
 
@@ -153,7 +153,7 @@ def parse_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
     """Parses a fault's manifest into its resource class; None if it is invalid or its kind is unknown."""
     try:
         fault: FaultResource = FAULTS[manifest["kind"]].resource.parse(manifest)
-    except (ValidationError, KeyError):
+    except ValidationError, KeyError:
         return None
     return fault
 

@@ -224,7 +224,7 @@ def _draw_charts(
         "of_requests": of_requests,
         "has_lost_writes": any(run.missing_writes for run in runs),
         "throughputs": throughputs,
-        "lanes": [] if of_requests else list(map(draw_role_lanes, runs, axes)),
+        "lanes": [] if of_requests else list(map(draw_role_lanes, runs, axes, strict=False)),
     }
 
 

@@ -153,7 +153,7 @@ def _fill_defaults(settings: Any) -> Any:
         for system in spec["systems"]:
             if system["kind"] in SYSTEMS:
                 system["spec"] = SYSTEMS[system["kind"]].resource.parse(system).spec.wire()
-    except (ValidationError, TypeError, KeyError):
+    except ValidationError, TypeError, KeyError:
         return settings
     return spec
 

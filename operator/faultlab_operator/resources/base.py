@@ -257,7 +257,7 @@ class Resource(BaseModel):
     kind_name: ClassVar[str]
     plural: ClassVar[str]
     short_names: ClassVar[tuple[str, ...]]
-    columns: ClassVar[tuple["Column", ...]]
+    columns: ClassVar[tuple[Column, ...]]
     scale: ClassVar[dict[str, str] | None] = None
     root_rules: ClassVar[tuple[Rule, ...]] = ()
 

@@ -57,7 +57,7 @@ class Scheduling(Model):
             mode="json", by_alias=True, exclude_none=True, include=set(Scheduling.model_fields)
         )
 
-    def with_defaults(self, defaults: "Scheduling") -> "Scheduling":
+    def with_defaults(self, defaults: Scheduling) -> Scheduling:
         """Returns a load's fields, completed by the installation's defaults for loads.
 
         The defaults belong together, so a load that chooses its nodes gets none of them.

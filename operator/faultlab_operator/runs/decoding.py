@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -17,8 +17,6 @@ MAX_DEPTH: Final = 128
 A manifest may have 100 levels and a record wraps it. Much more would overflow the stack of any reader.
 """
 
-_Shape = TypeVar("_Shape")
-
 
 class _Header(msgspec.Struct):
     """The one field that `run.json` and `verdict.json` have in every format."""
@@ -26,7 +24,7 @@ class _Header(msgspec.Struct):
     format: int = 0
 
 
-def decode_stored(content: bytes, shape: type[_Shape]) -> _Shape:
+def decode_stored[Shape](content: bytes, shape: type[Shape]) -> Shape:
     """Decodes JSON into the type `shape`. Raises msgspec.DecodeError, whatever is wrong with the content."""
     if is_too_deep(content, MAX_DEPTH):
         raise msgspec.DecodeError(f"it is nested deeper than the limit of {MAX_DEPTH} levels")

@@ -5,7 +5,7 @@ control characters. Times are wall times in nanoseconds.
 """
 
 from pathlib import Path
-from typing import Literal, TypeVar
+from typing import Literal
 
 import msgspec
 
@@ -37,8 +37,6 @@ TerminationCause = Literal["exited", "oomKilled", "livenessProbe", "startupProbe
 - `gracePeriod`: its pod was removed, and it was killed because it still ran when the grace period ended.
 - `fault`: one of the run's faults killed it.
 """
-
-_Record = TypeVar("_Record")
 
 
 class LogLine(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -167,7 +165,7 @@ def write_responses(directory: Path, responses: ErrorResponses) -> None:
     _write(directory / RESPONSES_FILE, responses)
 
 
-def _read(path: Path, shape: type[_Record]) -> _Record:
+def _read[Record](path: Path, shape: type[Record]) -> Record:
     """Decodes a JSON file, or returns an empty record if it is missing. Raises RecordError if damaged."""
     try:
         return decode_stored(path.read_bytes(), shape)

@@ -27,7 +27,7 @@ class Doubt:
     The verdict then omits that check's own reason, whose advice would mislead.
     """
 
-    def make_reason(self, **facts: object) -> "Reason":
+    def make_reason(self, **facts: object) -> Reason:
         """Returns this doubt as found in one run. `facts` fill the placeholders of the template."""
         return Reason(self, self.template.format(remedy=self.remedy, **facts))
 

@@ -1,11 +1,11 @@
 """The causes of an early end of a run's timeline that change how the run is judged."""
 
 from collections.abc import Callable
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
-EarlyEndCause: TypeAlias = Literal["aborted", "faultRefused"]
+type EarlyEndCause = Literal["aborted", "faultRefused"]
 
 
 class EarlyEnd(msgspec.Struct, frozen=True):
@@ -17,6 +17,6 @@ class EarlyEnd(msgspec.Struct, frozen=True):
     fault: str = ""
     """The name of the fault that was refused."""
 
-    def mask(self, mask_text: Callable[[str], str]) -> "EarlyEnd":
+    def mask(self, mask_text: Callable[[str], str]) -> EarlyEnd:
         """Returns a copy whose message is masked, as the run's reasons are."""
         return msgspec.structs.replace(self, message=mask_text(self.message))

@@ -67,7 +67,7 @@ class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
         """Returns `atMost` or `atLeast`, by its name in a manifest."""
         return {"atMost": self.at_most, "atLeast": self.at_least}[field]
 
-    def with_only(self, field: str) -> "ExpectEntry":
+    def with_only(self, field: str) -> ExpectEntry:
         """Returns a copy that keeps only one bound: `field`, which is `atMost` or `atLeast`."""
         if field == "atMost":
             return msgspec.structs.replace(self, at_least=None)

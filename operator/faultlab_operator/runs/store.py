@@ -145,7 +145,7 @@ def _read_summary(path: Path, modified_s: float) -> RunSummary:
     """Reads the summary, or derives one from the directory's path and modification time."""
     try:
         return decode_stored((path / SUMMARY_FILE).read_bytes(), RunSummary)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         started_at = format_time(datetime.fromtimestamp(modified_s, UTC))
         namespace, name, uid = path.parts[-3:]
         return RunSummary(namespace, name, uid, started_at)

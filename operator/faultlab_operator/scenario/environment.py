@@ -7,7 +7,7 @@ safe to repeat: the state machine requests each again until it observes the resu
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, Phase, PhaseRecord, Verdict
@@ -47,7 +47,7 @@ class Progress:
         current_s = (now - parse_time(self.pulling_since)).total_seconds() if self.pulling_since else 0.0
         return min(self.pull_s + max(current_s, 0.0), MAX_PULL_S)
 
-    def note_pulling(self, now: datetime, *, is_pulling: bool) -> "Progress":
+    def note_pulling(self, now: datetime, *, is_pulling: bool) -> Progress:
         """Returns the progress with a wait for images begun, continued or ended."""
         if is_pulling:
             return replace(self, pulling_since=self.pulling_since or format_time(now))
@@ -58,13 +58,13 @@ class Progress:
         record = next((candidate for candidate in self.phases if candidate.name == phase), None)
         return None if record is None else parse_time(record.started_at)
 
-    def add_reason(self, reason: str) -> "Progress":
+    def add_reason(self, reason: str) -> Progress:
         """Returns the progress with this reason added, unless it is already there."""
         if not reason or reason in self.reasons or len(self.reasons) >= MAX_REASONS:
             return self
         return replace(self, reasons=(*self.reasons, reason))
 
-    def enter(self, phase: Phase, now: datetime) -> "Progress":
+    def enter(self, phase: Phase, now: datetime) -> Progress:
         """Returns the progress with the current phase ended, and this one begun."""
         timestamp = format_time(now)
         done = tuple(
@@ -74,7 +74,7 @@ class Progress:
         entered = (*done, PhaseRecord(phase, timestamp, timestamp if phase == "Done" else None))
         return replace(self, phase=phase, phases=entered)
 
-    def break_off(self, reason: str, now: datetime) -> "Progress":
+    def break_off(self, reason: str, now: datetime) -> Progress:
         """Returns the progress with the reason added, marked as broken off, and in the phase Heal."""
         return replace(self.add_reason(reason), broken_off=True).enter("Heal", now)
 
@@ -320,7 +320,7 @@ class Cleanup:
     """Removes the systems and the load. The verdict and the run's files stay."""
 
 
-Action: TypeAlias = (
+type Action = (
     DryRun
     | ApplySystem
     | ApplyLoad

@@ -79,7 +79,7 @@ def _begins_later(entry: Any, other: Any) -> bool:
 
     try:
         return Duration(entry["at"]).ms > Duration(other["at"]).ms
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return False
 
 

@@ -142,9 +142,7 @@ class OutsideFaults:
     `systems` are the run's systems as they were last seen, and `traces` the agents' readings of their pods.
     """
 
-    def __init__(
-        self, services: "Services", systems: Mapping[Key, Object], traces: Traces, path: Path
-    ) -> None:
+    def __init__(self, services: Services, systems: Mapping[Key, Object], traces: Traces, path: Path) -> None:
         self._services = services
         self._systems = systems
         self._traces = traces

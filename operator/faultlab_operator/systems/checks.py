@@ -7,7 +7,7 @@ take what they know about a check from its declaration.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Generic, Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure, Unit
@@ -15,9 +15,6 @@ from faultlab.history.events import Event
 from faultlab.history.gaps import TimedGap
 from faultlab.history.operations import Operation
 from faultlab_operator.systems.system_run import SystemRun
-
-ByT = TypeVar("ByT", covariant=True)
-OtherT = TypeVar("OtherT")
 
 DespiteGap = Literal["nothing", "earlierViolation", "anyViolation", "anyResult"]
 """Which results of a check stand if the history has a gap. All others become unknown.
@@ -129,7 +126,7 @@ class Wording(NamedTuple):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Check(Generic[ByT]):
+class Check[ByT]:
     """A property that a run can confirm or violate, with all the texts that readers see about it."""
 
     name: str
@@ -199,6 +196,6 @@ class Check(Generic[ByT]):
         """Whether it is checked in every run, even if the scenario does not ask for it."""
         return isinstance(self.by, Invariant)
 
-    def with_decider(self, by: OtherT) -> "Check[OtherT]":
+    def with_decider[OtherT](self, by: OtherT) -> Check[OtherT]:
         """Returns a copy of the check whose `by`, which decides it, is replaced."""
         return Check(**{**vars(self), "by": by})

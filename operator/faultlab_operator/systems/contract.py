@@ -1,7 +1,7 @@
 """The interface between a system and the rest of the operator."""
 
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from faultlab.contract.facts import HasFacts
 from faultlab.contract.member import PeerAddress
@@ -28,14 +28,11 @@ KEY_VALUE_PROTOCOLS = frozenset({"faultlab", "sharded", "hosted", "redis", "redi
 OUTAGE_MS = 250
 """The shortest gap between successful writes that counts as an outage under an ordinary load."""
 
-ResourceT = TypeVar("ResourceT", bound=Resource)
-ByT = TypeVar("ByT")
-
 
 class SystemReconciler(Protocol):
     """The `Reconciler` of one kind of system, which may also have background work."""
 
-    async def reconcile(self, key: "Key") -> float | None:
+    async def reconcile(self, key: Key) -> float | None:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
 
     async def run(self) -> None:
@@ -172,7 +169,7 @@ class Topology(NamedTuple):
     """
     images: Callable[[Mapping[str, Any]], Collection[str]] = lambda _: ()
     """Returns the third-party images of a manifest's pods, which `faultlab run` pulls in advance."""
-    programs: Callable[["Services", Mapping[str, Any]], Awaitable[set[str]]] | None = None
+    programs: Callable[[Services, Mapping[str, Any]], Awaitable[set[str]]] | None = None
     """Fetches program and version (`redis 7.2.11`) from the servers that the members hub does not poll."""
     checksums: bool = False
     """Whether members detect any corruption of their stored data. Only then may a nemesis flip bits."""
@@ -266,7 +263,7 @@ class Checks(NamedTuple):
     Once reads prove a loss, these writes count as lost too, even if later writes have overwritten them.
     """
 
-    def decided_by(self, kind: type[ByT]) -> dict[str, Check[ByT]]:
+    def decided_by[ByT](self, kind: type[ByT]) -> dict[str, Check[ByT]]:
         """Returns the checks that are decided by `kind`, such as `Invariant`, by name."""
         return {check.name: check for check in self.declared if isinstance(check.by, kind)}
 
@@ -297,12 +294,12 @@ class Display(NamedTuple):
     """A sentence on what each type of event proves, for the events that are a proof by themselves."""
 
 
-class System(NamedTuple, Generic[ResourceT]):
+class System[ResourceT: Resource](NamedTuple):
     """Everything that the operator knows about one kind of system."""
 
     resource: type[ResourceT]
     """The model of the system's custom resource. The system serves once its condition Ready is true."""
-    reconciler: Callable[["Services"], SystemReconciler]
+    reconciler: Callable[[Services], SystemReconciler]
     """Creates the reconciler, once, when the operator begins to serve. It registers members with the hub."""
     topology: Topology
     clients: Clients

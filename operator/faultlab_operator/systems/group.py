@@ -1,7 +1,7 @@
 """Derives the `System` of a hosted protocol from its resource and its plan."""
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from pydantic import ValidationError
 
@@ -19,10 +19,10 @@ from faultlab_operator.systems.contract import (
 if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
-GroupT = TypeVar("GroupT", bound=Group)
 
-
-def group_system(resource: type[GroupT], plan: Callable[[Any], Plan], *, endpoints: str) -> System[GroupT]:
+def group_system[GroupT: Group](
+    resource: type[GroupT], plan: Callable[[Any], Plan], *, endpoints: str
+) -> System[GroupT]:
     """Returns a system to complete with `_replace`. `plan` takes the resource's spec, all of whose fields
     need defaults. Clients connect to the members with the role `endpoints`."""
     default = resource.model_fields["spec"].get_default(call_default_factory=True)
@@ -35,7 +35,7 @@ def group_system(resource: type[GroupT], plan: Callable[[Any], Plan], *, endpoin
         except ValidationError:  # Admission reports it.
             return plan(default)
 
-    def create_reconciler(services: "Services") -> SystemReconciler:
+    def create_reconciler(services: Services) -> SystemReconciler:
         # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
         from faultlab_operator.children.group_reconciler import GroupReconciler
 

@@ -29,7 +29,7 @@ _PLAIN_IMAGES: Final = {
 class Builds(NamedTuple):
     """What the embedded world builds, by service."""
 
-    folders: dict[str, "Folder"]
+    folders: dict[str, Folder]
     skipped: dict[str, list[str]]
     """The steps that it does not run, without secrets."""
 
@@ -80,7 +80,7 @@ def find_builds(project: Project, obstacles: Obstacles) -> Builds:
     return builds
 
 
-def _can_run(resolver: "Resolver", image: str) -> bool:
+def _can_run(resolver: Resolver, image: str) -> bool:
     try:
         return bool(resolver.folders.find(image) or resolver.find_program(image))
     except UnknownImage:

@@ -44,7 +44,7 @@ _READ_PROXY_CONFIGURATION: Final = (
 
 
 def provide_embedded(
-    project: Project, folders: dict[str, "Folder"], namespace: str, cleanup: ExitStack, console: Console
+    project: Project, folders: dict[str, Folder], namespace: str, cleanup: ExitStack, console: Console
 ) -> dict[str, str]:
     """Builds and fetches the images, and returns the built ones by service. `cleanup` unregisters them."""
     images = {}

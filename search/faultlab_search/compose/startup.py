@@ -5,7 +5,7 @@ import math
 import time
 from collections.abc import Collection, Sequence
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 from rich.console import Console
 
@@ -92,7 +92,7 @@ class Startup:
         for name in sorted(self._unmanaged - self.ended):
             self._adopt(name)
 
-    def start_afresh(self, setup: Sequence[SetupStep], limit_s: float) -> "Startup":
+    def start_afresh(self, setup: Sequence[SetupStep], limit_s: float) -> Startup:
         """Deletes the workloads and their volumes, and returns the Startup that has created them again."""
         successor = Startup(self.pods, setup, Console(quiet=True))
         successor._long_running = self.translation.workloads.keys() - self.ended
@@ -193,7 +193,7 @@ class Startup:
         deployment = self.translation.workloads[name]
         labels = _build_revision_labels(name)
         template = deployment["spec"]["template"] | {"metadata": {"labels": labels}}
-        replica_set = deployment | {
+        replica_set: dict[str, Any] = deployment | {
             "kind": "ReplicaSet",
             "metadata": {"name": f"{to_label(name)}-{_FIRST_REVISION}", "labels": labels},
             "spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": template},

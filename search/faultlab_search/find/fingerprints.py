@@ -85,7 +85,7 @@ def compute_fingerprints(
     return {name: _compute_digest(part) for name, part in parts.items()}
 
 
-def read_folder_content(image: str, folder: "Folder") -> FolderContent:
+def read_folder_content(image: str, folder: Folder) -> FolderContent:
     """Reads the files that go into an image, except the results of searches. Raises CliError."""
     from faultlab_embedded.images.folders import files, recipe
 

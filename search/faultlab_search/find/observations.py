@@ -37,10 +37,10 @@ class Errors:
     counts: Counter[str] = field(default_factory=Counter)
     """The failed requests by their problem, such as `status 404`."""
 
-    def __add__(self, other: "Errors") -> "Errors":
+    def __add__(self, other: Errors) -> Errors:
         return Errors(self.requests + other.requests, self.counts + other.counts)
 
-    def find_unusual(self, usual: "Errors") -> set[str]:
+    def find_unusual(self, usual: Errors) -> set[str]:
         """Returns the problems that are more frequent than among the usual requests, beyond chance."""
         from faultlab_operator.judge.steady.recovery import exceeds_error_rate
 

@@ -65,7 +65,7 @@ class Site:
     """Whether the service's pods are in several zones."""
     is_proposal: bool
     """Whether the user reads the Scenario before it runs, so that it may have bounds to adjust."""
-    caller: "Site | None" = None
+    caller: Site | None = None
     http_port: int | None = None
     """The link's port, if it speaks HTTP or gRPC without TLS."""
     is_grpc: bool = False

@@ -159,7 +159,7 @@ class Trial:
             spec["timeout"] = f"{math.ceil(1.5 * control_s + planned_s + TIMEOUT_SLACK_S)}s"
         return document
 
-    def update_link_rates(self, rates: Mapping[Link, float]) -> "Trial":
+    def update_link_rates(self, rates: Mapping[Link, float]) -> Trial:
         """Returns the trial with these rates in the baseline of `workResumes`, less the links that are idle.
 
         A cache that warms up needs its link a little less in each run, whereas work stops from one run to
@@ -175,7 +175,7 @@ class Trial:
                     entry["baseline"].remove(link)
         return replace(self, expect=expect)
 
-    def select_faults(self, kept: Sequence[int]) -> "Trial":
+    def select_faults(self, kept: Sequence[int]) -> Trial:
         """Returns the trial with only these entries of its timeline, and without the bounds on the others."""
         expect = []
         for entry in self.expect:
@@ -189,7 +189,7 @@ class Trial:
         title = f"{self.title}, reduced to {format_count(len(kept), 'fault')} ({kinds})"
         return replace(self, title=title, timeline=timeline, expect=expect)
 
-    def keep_only(self, violation: Violation, violations: Sequence[Violation]) -> "Trial":
+    def keep_only(self, violation: Violation, violations: Sequence[Violation]) -> Trial:
         """Returns the trial without the other default bounds that its run broke, or that a load can starve.
 
         The reproducer then passes once its own cause is repaired, and the user's bounds hold.

@@ -206,7 +206,8 @@ class Sampler:
                 return "{uuid}"
             return choose_valid(schema, [*list_texts(schema, must_be_new=True), "{uuid}"])
         if kind in ("integer", "number"):
-            given = [value for value in examples if type(value) in (int, float) and math.isfinite(value)]
+            numbers: list[Any] = [value for value in examples if type(value) in (int, float)]
+            given = filter(math.isfinite, numbers)
             return choose_valid(schema, [*given, *list_numbers(schema, is_integer=kind == "integer")])
         if not choices and "password" in (*split_words(name), schema.get("format")):
             self.has_password = True

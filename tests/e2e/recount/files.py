@@ -89,7 +89,7 @@ class Run:
         return max(call.end for call in self.calls)
 
     @cached_property
-    def faults(self) -> list["Fault"]:
+    def faults(self) -> list[Fault]:
         healed = {event["subject"]: event["timeNs"] for event in self.of_type("Healed")}
         return [
             Fault(event["timeNs"], healed.get(event["subject"], self.end), self._with_cut(event))
@@ -97,7 +97,7 @@ class Run:
         ]
 
     @cached_property
-    def rollouts(self) -> list["Rollout"]:
+    def rollouts(self) -> list[Rollout]:
         """The changes to the scenario's own workloads, in the order of their start."""
         completed = {event["subject"]: event["timeNs"] for event in self.of_type("RolloutCompleted")}
         return [

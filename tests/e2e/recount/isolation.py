@@ -56,7 +56,10 @@ def long_forks(run: Run) -> int:
     for group, steps in _committed(run, "read"):
         groups.setdefault(group, set()).add(tuple(len(step[2]) for step in steps))
     pairs = (pair for lengths in groups.values() for pair in combinations(lengths, 2))
-    return sum(any(map(lt, first, second)) and any(map(lt, second, first)) for first, second in pairs)
+    return sum(
+        any(map(lt, first, second, strict=False)) and any(map(lt, second, first, strict=False))
+        for first, second in pairs
+    )
 
 
 @rule(r"<n> pairs? of snapshots disagreed")

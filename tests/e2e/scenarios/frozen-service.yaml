@@ -17,7 +17,7 @@ spec:
             securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
             containers:
               - name: web
-                image: python:3.11-slim
+                image: python:3.15-slim
                 command: [python, -m, http.server, "8080", --directory, /usr/share]
                 ports: [{containerPort: 8080}]
                 readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}

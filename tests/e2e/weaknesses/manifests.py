@@ -12,7 +12,7 @@ from tests.support import ROOT
 from tests.support.programs import REDIS
 
 FOLDER = Path(__file__).parent
-PYTHON = "python:3.11-slim"
+PYTHON = "python:3.15-slim"
 Document = dict[str, Any]
 
 

@@ -1,7 +1,5 @@
 """Rules of CEL: the project's own CRDs with specs to refuse, and small ones for each kind of rule."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What servers fill in where an object says nothing. All of it is asked with dryRun: nothing is started."""
 
-from __future__ import annotations
-
 from tests.parity.conversation import apply, get, merge_patch, post, put, talk
 from tests.parity.declared import Match, declared
 from tests.parity.samples import claim_template, crd, custom, pod_spec, template, workload

@@ -1,7 +1,5 @@
 """Deletion: finalizers, grace, propagation, preconditions, what may change meanwhile, collections."""
 
-from __future__ import annotations
-
 from tests.parity.conversation import delete, get, json_patch, merge_patch, post, put, talk, watch
 from tests.parity.samples import claim_template, config_map, crd, custom, going, pod_spec, template, workload
 

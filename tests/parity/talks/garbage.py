@@ -1,7 +1,5 @@
 """Owner garbage collection: each talk waits until it has happened, and compares what is left."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.parity.conversation import Step, delete, get, merge_patch, post, talk

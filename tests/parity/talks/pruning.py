@@ -1,7 +1,5 @@
 """Unknown fields: dropped, warned of, refused or kept, in custom resources and in built-in kinds."""
 
-from __future__ import annotations
-
 from tests.parity.conversation import (
     Step,
     apply,

@@ -3,8 +3,6 @@
 No node runs the pods. Where one has to be ready its status is written, as a kubelet would.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.parity.conversation import (

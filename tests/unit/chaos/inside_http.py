@@ -36,7 +36,7 @@ OWNER = "test"
 
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    server: "Server"
+    server: Server
 
     def do_GET(self) -> None:
         self.server.callers.append(self.client_address[0].removeprefix("::ffff:"))

@@ -5,7 +5,6 @@ import os
 import select
 import signal
 import socket
-import sys
 import time
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -501,8 +500,7 @@ async def test_repeated_puts_for_five_pods_leave_the_agent_under_60_mb_and_40_de
     await node.probe([(pods[0], pods[1])])
     await node.ask(wire.Capabilities, "GET", "/v1/capabilities")
     resident_kb, descriptors = node.agent_size()
-    # The limit is for the image's Python. The same modules take 3.4 MB more under Python 3.14.
-    assert resident_kb < 60_000 + (3_400 if sys.version_info >= (3, 14) else 0)
+    assert resident_kb < 63_400
     assert descriptors < 40
 
 

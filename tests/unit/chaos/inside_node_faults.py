@@ -16,7 +16,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 from msgspec.structs import replace
@@ -35,7 +34,6 @@ from faultlab_chaos.tracing.attachments import read_process_state
 from tests.support.polling import wait_until
 from tests.unit.chaos.pod_lab import add_addresses
 
-T = TypeVar("T")
 ADDRESSES = {
     "outside": ("10.78.0.2", "fd78::2"),
     "pod-a": ("10.78.1.2", "fd78:1::2"),
@@ -67,7 +65,7 @@ class Lab:
         (folder / "kubelet").symlink_to(shutil.which("sh") or "")
         self.start_agent()
 
-    def run(self, network: str, work: Callable[[], T]) -> T:
+    def run[T](self, network: str, work: Callable[[], T]) -> T:
         return self._threads[network].submit(work).result()
 
     def start_agent(self) -> None:
@@ -85,12 +83,12 @@ class Lab:
         wait_until(lambda: self.active()[0].applied, "the fault is applied")
         return self.active()[0]
 
-    def start_kubelet(self, network: str = "node") -> "subprocess.Popen[bytes]":
+    def start_kubelet(self, network: str = "node") -> subprocess.Popen[bytes]:
         process = self._start(network, self._folder / "kubelet")
         wait_until(lambda: Path(f"/proc/{process.pid}/comm").read_text() == "kubelet\n", "it has its name")
         return process
 
-    def start_container(self, uid: str, *, sandbox: bool = False) -> "subprocess.Popen[bytes]":
+    def start_container(self, uid: str, *, sandbox: bool = False) -> subprocess.Popen[bytes]:
         """Starts a process that the finder's /proc shows in the pod's cgroup."""
         process = self._start("pod-a", Path("sh"))
         container_id = f"{process.pid:064x}"
@@ -123,7 +121,7 @@ class Lab:
                 arrived |= {receiver.recv(99).decode() for receiver in ready}
             return arrived == wanted
 
-    def _start(self, network: str, program: Path) -> "subprocess.Popen[bytes]":
+    def _start(self, network: str, program: Path) -> subprocess.Popen[bytes]:
         process = self.run(network, lambda: subprocess.Popen([program], stdin=subprocess.PIPE))
         self._stack.enter_context(process)
         self._stack.callback(process.kill)
@@ -169,7 +167,7 @@ def _send(text: str, address: tuple[str, int]) -> None:
         sender.sendto(text.encode(), address)
 
 
-def is_paused(process: "subprocess.Popen[bytes]") -> bool:
+def is_paused(process: subprocess.Popen[bytes]) -> bool:
     return read_process_state(process.pid) == "t"
 
 

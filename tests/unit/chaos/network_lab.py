@@ -3,7 +3,7 @@
 import itertools
 import socket
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -20,7 +20,6 @@ from faultlab_operator.faults.pods import PodLocation
 from tests.support.fake_cluster_addresses import cluster
 from tests.unit.chaos.pod_lab import Node, Pod
 
-T = TypeVar("T")
 _uids = itertools.count()
 
 
@@ -38,7 +37,7 @@ class NetworkLab:
     def __init__(self, node: Node) -> None:
         self.node = node
 
-    async def post(self, _node: str, path: str, body: Any, answer: type[T], _wait_ms: int = 0) -> T:
+    async def post[T](self, _node: str, path: str, body: Any, answer: type[T], _wait_ms: int = 0) -> T:
         status, content = await self.node.call("POST", path, body)
         if status != 200:
             raise AgentError(content.decode())

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import aiohttp
 import msgspec
@@ -32,7 +32,6 @@ from faultlab_chaos.injectors.subject import TIMEOUT_S
 from tests.support.agents import KEY, NODE, send_signed
 from tests.support.polling import until, wait_until
 
-T = TypeVar("T")
 STOP_SIGNAL = signal.SIGTERM if "COVERAGE_PROCESS_CONFIG" in os.environ else signal.SIGKILL
 """A killed agent ends sooner, but saves no coverage data."""
 URL = "http://127.0.0.1:7010"
@@ -71,7 +70,7 @@ class Pod:
         state = {"id": self.container_id, "init_process_pid": self.process.pid, "namespace_paths": {}}
         (directory / "state.json").write_text(json.dumps(state | changed))
 
-    def inside(self, work: Callable[[], T]) -> T:
+    def inside[T](self, work: Callable[[], T]) -> T:
         """Runs `work` in this pod's network."""
 
         def enter() -> T:
@@ -234,7 +233,7 @@ class Node:
         response = await send_signed(self.http, method, path, data or b"", self._signer, key=key, origin=URL)
         return response.status, response.content
 
-    async def ask(self, kind: type[T], method: str, path: str, body: Any = None) -> T:
+    async def ask[T](self, kind: type[T], method: str, path: str, body: Any = None) -> T:
         status, answer = await self.call(method, path, body)
         assert status == 200, answer
         return msgspec.json.decode(answer, type=kind)

@@ -17,11 +17,10 @@ HEAVY = {
     "kopf",
     "kubernetes",
     "msgspec",
-    "pydantic",
     "rich",
     "yaml",
 }
-"""Modules that take more time than the whole start may."""
+"""Modules that take more time than the whole start may. pydantic would be one, but typer needs it."""
 PROGRAM = f"""
 import sys
 from faultlab_cli.main import main

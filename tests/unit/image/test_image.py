@@ -122,7 +122,7 @@ def test_there_is_no_compiler_and_no_cache() -> None:
 @pytest.mark.usefixtures("image")
 def test_what_is_installed_fits_together_and_is_the_packages_version() -> None:
     # Under the base's own Python, which has pip, with the environment's path in front.
-    script = "import sys; sys.path.insert(0, '/opt/faultlab/lib/python3.11/site-packages')\n" + CONTENTS
+    script = "import sys; sys.path.insert(0, '/opt/faultlab/lib/python3.15/site-packages')\n" + CONTENTS
     answer = inside("/usr/local/bin/python3", "-c", script)
     assert answer.returncode == 0, answer.stderr
     contents = json.loads(answer.stdout)

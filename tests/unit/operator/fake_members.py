@@ -139,7 +139,7 @@ class FakeMember:
                     await response.write(b"id: %d\ndata: %s\n\n" % (event.id, data))
                     sent = event.id
                 await self._changed.wait()
-        except (ConnectionError, OSError):
+        except ConnectionError, OSError:
             return response
         finally:
             self._streams.discard(transport)

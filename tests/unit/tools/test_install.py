@@ -207,17 +207,17 @@ def test_uv_uses_the_package_sources_of_pip(install: Any, monkeypatch: pytest.Mo
 @pytest.mark.parametrize(
     ("version", "missing", "reported"),
     [
-        ((3, 10), "", "needs Python 3.11 to 3.15"),
-        ((3, 16), "", "uv python install 3.14"),
-        ((3, 15), "", "On macOS 14"),
-        ((3, 12), "ensurepip", "python3-venv"),
+        ((3, 14), "", "needs Python 3.15"),
+        ((3, 16), "", "uv python install 3.15"),
+        ((3, 15), "", "needs macOS 15"),
+        ((3, 15), "ensurepip", "python3.15-venv"),
     ],
 )
 def test_a_python_that_will_not_do_says_what_to_do(
     install: Any, monkeypatch: pytest.MonkeyPatch, version: tuple[int, int], missing: str, reported: str
 ) -> None:
     monkeypatch.setattr(install.sys, "version_info", version)
-    monkeypatch.setattr(install.platform, "mac_ver", lambda: ("14.7", (), "arm64"))
+    monkeypatch.setattr(install.platform, "mac_ver", lambda: ("" if missing else "14.7", (), "arm64"))
     monkeypatch.setattr(install.sys, "prefix", install.sys.base_prefix)
     find = importlib.util.find_spec
     monkeypatch.setattr(

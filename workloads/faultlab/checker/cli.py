@@ -186,7 +186,7 @@ def _format_window_table(result: CheckResult) -> list[str]:
     )
     cells = [list(map(_escape_control_characters, row)) for row in rows]
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)][:7]
-    lines = ["  ".join([*map(str.ljust, row[:7], widths), row[7]]).rstrip() for row in cells]
+    lines = ["  ".join([*map(str.ljust, row[:7], widths, strict=False), row[7]]).rstrip() for row in cells]
     if len(result.window) > len(visible):
         lines.append(
             f"... and {len(result.window) - len(visible)} more before these (all of them with --json)"

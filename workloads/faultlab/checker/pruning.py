@@ -113,7 +113,7 @@ def _find_omittable_segments(groups: GroupedBuckets, bucket: int) -> list[Omitte
                 proven[last] = _summarize_segment(segment)
             else:
                 needed |= _collect_needed_and_written(segment)[0]
-    except (_CannotCut, HistoryError):
+    except _CannotCut, HistoryError:
         return []
     if last not in proven:
         return []  # The final reads may show that any earlier write was lost.

@@ -22,12 +22,12 @@ class Stamp(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
         """The event's position among the steps of its own host, from 1."""
         return self.vector.get(self.host, 0)
 
-    def happened_before(self, other: "Stamp") -> bool:
+    def happened_before(self, other: Stamp) -> bool:
         """Whether steps of one host and messages lead from this event to the other."""
         known = other.vector.get(self.host, 0)
         return self.step < known if self.host == other.host else self.step <= known
 
-    def concurrent_with(self, other: "Stamp") -> bool:
+    def concurrent_with(self, other: Stamp) -> bool:
         """Whether these are two events of which neither happened before the other."""
         return not (self.host == other.host or self.happened_before(other) or other.happened_before(self))
 

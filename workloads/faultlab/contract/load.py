@@ -370,7 +370,7 @@ class LoadOffer(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fiel
     phase: str | None = None
     """The Scenario's change that this offer carries out. Changes without a new one come from outside."""
 
-    def find_changes(self, earlier: "LoadOffer") -> dict[str, Any]:
+    def find_changes(self, earlier: LoadOffer) -> dict[str, Any]:
         """Returns the fields that are set and differ from `earlier`, by their names in Python."""
         fields = msgspec.structs.asdict(self).items()
         return {name: value for name, value in fields if value not in (None, getattr(earlier, name))}

@@ -1,10 +1,10 @@
 """The pods' traffic, as the nodes' kernels saw it: the messages that a fault met, and the links in use."""
 
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 import msgspec
 
-TrafficKind: TypeAlias = Literal["work", "unclear", "startUp", "nothing", "unmeasured"]
+type TrafficKind = Literal["work", "unclear", "startUp", "nothing", "unmeasured"]
 """What a fault's targets carried before or during it.
 
 `nothing` includes background traffic, and `unclear` is traffic that could not be distinguished from that.

@@ -11,7 +11,6 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import chain, islice, starmap
 from operator import attrgetter
-from typing import TypeVar
 
 from msgspec.structs import astuple
 
@@ -19,7 +18,6 @@ from faultlab.history.operations import Operation
 from faultlab.history.parallel import parallel_map
 from faultlab.history.progress import report_progress
 
-T = TypeVar("T")
 Extent = tuple[int, int]
 """The offset and length of a block of operations in the file."""
 
@@ -132,7 +130,7 @@ class GroupedBuckets(Buckets):
             needs.pop()
         return max(1, len(needs))
 
-    def map(
+    def map[T](
         self, function: Callable[[list[Operation]], T], buckets: Iterable[int], cores: int, label: str
     ) -> dict[int, T]:
         """Applies `function` to the buckets in parallel, largest first, and returns the results by bucket.

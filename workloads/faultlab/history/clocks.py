@@ -55,7 +55,7 @@ class _RoundTrip(NamedTuple):
     source_ns: int
     received_ns: int
 
-    def bound(self, source_ns: int) -> "_RoundTrip":
+    def bound(self, source_ns: int) -> _RoundTrip:
         """Returns the interval of another time of the source, if the clocks only drift in between."""
         elapsed_ns = source_ns - self.source_ns
         drift_ns = abs(elapsed_ns) * MAX_DRIFT_PPM // 1_000_000
@@ -63,7 +63,7 @@ class _RoundTrip(NamedTuple):
             self.sent_ns + elapsed_ns - drift_ns, source_ns, self.received_ns + elapsed_ns + drift_ns
         )
 
-    def contradicts(self, other: "_RoundTrip") -> bool:
+    def contradicts(self, other: _RoundTrip) -> bool:
         """Returns whether drift cannot explain both round trips."""
         expected = self.bound(other.source_ns)
         return expected.received_ns < other.sent_ns or other.received_ns < expected.sent_ns

@@ -9,12 +9,10 @@ import signal
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection
-
-T = TypeVar("T")
 
 
 def count_usable_cores() -> int:
@@ -22,7 +20,9 @@ def count_usable_cores() -> int:
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else 1
 
 
-def parallel_map(function: Callable[[int], T], tasks: Sequence[int], workers: int) -> Iterator[tuple[int, T]]:
+def parallel_map[T](
+    function: Callable[[int], T], tasks: Sequence[int], workers: int
+) -> Iterator[tuple[int, T]]:
     """Runs the tasks in up to `workers` forked processes, or in this one if there is only one worker or task,
     and yields (task, result) in any order. Raises what `function` raises, or ChildProcessError if a worker is
     killed.
@@ -66,7 +66,7 @@ def parallel_map(function: Callable[[int], T], tasks: Sequence[int], workers: in
             process.join()
 
 
-def _serve(function: Callable[[int], object], pipe: "Connection", inherited: Sequence["Connection"]) -> None:
+def _serve(function: Callable[[int], object], pipe: Connection, inherited: Sequence[Connection]) -> None:
     """Runs in a worker: receives tasks from the pipe, and sends back `(result, error)` for each, until the
     pipe closes or the parent exits. First closes the `inherited` ends, and ignores Ctrl-C.
     """

@@ -45,18 +45,9 @@ def open_plain(path: Path | None) -> Iterator[io.BufferedReader]:
 
 @contextmanager
 def _open_zstd(stream: io.BufferedReader) -> Iterator[io.BufferedIOBase]:
-    """Opens the decompressed bytes. Raises HistoryError if they are damaged, or Python has no zstd module."""
-    try:
-        # Imported late: the package may be missing, and few histories need it.
-        if sys.version_info >= (3, 14):
-            from compression import zstd
-        else:
-            from backports import zstd
-    except ImportError as error:
-        raise HistoryError(
-            "it is compressed with zstd, which this Python cannot read; run zstd -d, or before Python 3.14"
-            " install backports.zstd"
-        ) from error
+    """Opens the decompressed bytes. Raises HistoryError if they are damaged."""
+    from compression import zstd  # Imported late: the browser's Python lacks it.
+
     try:
         with zstd.open(stream) as unpacked:
             yield unpacked

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate, chain, islice
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, TypeVar, cast, overload
+from typing import Any, cast, overload
 
 from faultlab.history.buckets import GroupedBuckets, split_into_batches
 from faultlab.history.events import Event, HistoryError
@@ -22,8 +22,6 @@ from faultlab.history.parallel import count_usable_cores
 from faultlab.history.progress import report_progress
 from faultlab.history.reading import read_events
 from faultlab.history.time_index import SLOT_NS, TimeIndex
-
-T = TypeVar("T")
 
 _START = attrgetter("start")
 _CALLBACK_CHUNK_SIZE = 250
@@ -56,7 +54,7 @@ class OperationTable(Sequence[Operation]):
             self._timed.add(batch, self.keyed.add(batch))
         self._sizes = dict(sorted(self._timed.sizes.items()))
 
-    def without(self, operations: Sequence[Operation]) -> "OperationTable":
+    def without(self, operations: Sequence[Operation]) -> OperationTable:
         """Returns a view of the same files that leaves out some of this table's operations."""
         view = copy.copy(self)
         view.hidden = self.hidden | {operation.index for operation in operations}
@@ -204,7 +202,7 @@ def group_by_key(operations: Iterable[Operation]) -> Iterator[tuple[str | None, 
     yield from keys.items()
 
 
-def map_keys(
+def map_keys[T](
     function: Callable[[Sequence[Operation]], T],
     operations: Sequence[Operation],
     label: str,
@@ -225,7 +223,7 @@ def map_keys(
     return list(results.values())
 
 
-def once_per_run(function: Callable[[Sequence[Operation]], T]) -> Callable[[Sequence[Operation]], T]:
+def once_per_run[T](function: Callable[[Sequence[Operation]], T]) -> Callable[[Sequence[Operation]], T]:
     """Decorates a summary of all operations, so that it is computed only once.
 
     The result is kept in `summaries` under the decorated function. A caller may also put it there itself.

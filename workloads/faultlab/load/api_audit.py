@@ -53,7 +53,7 @@ def read_values(response: Any) -> dict[str, Any]:
     """Returns the scalars of a response's JSON, if it has any."""
     try:
         return flatten(response.json())
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
 
 

@@ -46,7 +46,7 @@ class Call(NamedTuple):
     json: Any = None
     data: Any = None
     headers: Any = None
-    audit: "Call | None" = None  # Reads what this call has created.
+    audit: Call | None = None  # Reads what this call has created.
     shows: str = ""  # The text by which the audit recognizes the object, or {id} if only its id does.
     is_action: bool = False  # Whether a POST may change the objects whose ids it gets.
     pending: Mapping[str, Any] = {}  # See `FileClient`.
@@ -111,7 +111,7 @@ class Client:
         self.password = f"Aa1!{uuid4().hex[:16]}"
         self.account = self.name
 
-    def fork(self) -> "Client":
+    def fork(self) -> Client:
         """Returns a client with the same credential, which knows no objects yet."""
         client = Client(self.request, self.calls, self.headers)
         client.account = self.account

@@ -229,7 +229,7 @@ class LoadClient:
         """Makes `member` the home member, starting with the next operation."""
         self._next_home = member
 
-    def adopt_members(self, other: "LoadClient") -> None:
+    def adopt_members(self, other: LoadClient) -> None:
         """Takes the home, members and routing of an unused client, and keeps its own process and session.
 
         Call it between operations, after the store's members have changed.

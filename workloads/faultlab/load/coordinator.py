@@ -8,7 +8,7 @@ import logging
 import time
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import gevent
 import msgspec
@@ -67,10 +67,8 @@ log = logging.getLogger("faultlab.load")
 WORKER_POLL_INTERVAL_S = 0.1
 WATCH_INTERVAL_S = 0.25
 
-WorkerT = TypeVar("WorkerT", bound=BaseWorker)
 
-
-class Coordinator(Generic[WorkerT]):
+class Coordinator[WorkerT: BaseWorker]:
     """Controls the whole load, through the local worker or through the workers' reports."""
 
     def __init__(

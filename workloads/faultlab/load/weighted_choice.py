@@ -3,12 +3,9 @@
 import random
 from bisect import bisect
 from collections.abc import Callable, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def make_chooser(
+def make_chooser[T](
     generator: random.Random, population: Sequence[T], cum_weights: Sequence[float]
 ) -> Callable[[], T]:
     """Returns a function that draws like `generator.choices(population, cum_weights=cum_weights)[0]`."""

@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from types import TracebackType
-from typing import Any, Final, NamedTuple, Self, TypeVar
+from typing import Any, Final, NamedTuple, Self
 from urllib.parse import quote
 
 from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, LockError, Lost, Unsure
@@ -33,8 +33,6 @@ MAX_SLOWDOWN: Final = 4
 """A reply may take this many times as long as the previous one."""
 RECHECK_AFTER_LEASES: Final = 3
 """Lease periods after which a waiter rechecks the queue even without a watch event."""
-
-ResultT = TypeVar("ResultT")
 
 
 class Lease(NamedTuple):
@@ -295,7 +293,7 @@ class EtcdLock(Locker):
         self._request_timeout_s = request_timeout_s  # the wait says nothing about the member's speed
         return notified
 
-    def _call(self, request: Callable[[EtcdClient], ResultT], members: int | None = None) -> ResultT:
+    def _call[ResultT](self, request: Callable[[EtcdClient], ResultT], members: int | None = None) -> ResultT:
         """Tries up to `members` members, starting with the last that answered. Raises Lost if the lease does
         not exist, and Unsure if none answers."""
         for _ in range((members or len(self._endpoints)) - 1):
@@ -303,7 +301,7 @@ class EtcdLock(Locker):
                 return self._call_first_member(request)
         return self._call_first_member(request)
 
-    def _call_first_member(self, request: Callable[[EtcdClient], ResultT]) -> ResultT:
+    def _call_first_member[ResultT](self, request: Callable[[EtcdClient], ResultT]) -> ResultT:
         """Runs the request on the first endpoint, returns the response, and adapts the timeout to how long it
         took. If the request fails, moves that endpoint to the end and raises Unsure; raises Lost if the lease
         is not found.

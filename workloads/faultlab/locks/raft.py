@@ -156,7 +156,7 @@ class RaftLock(Locker):
     ) -> None:
         self.close()
 
-    def _advance(self, entry: "_QueueEntry", deadline: float) -> int | None:
+    def _advance(self, entry: _QueueEntry, deadline: float) -> int | None:
         """Joins the queue or waits in it for a while, by blocking if the store can and otherwise by polling.
 
         Returns the token once the lock is ours, and otherwise None.
@@ -170,7 +170,7 @@ class RaftLock(Locker):
                 entry.polls = True
         return self._claim(entry, entry.ahead)
 
-    def _block(self, entry: "_QueueEntry", left_s: float) -> int | None:
+    def _block(self, entry: _QueueEntry, left_s: float) -> int | None:
         """Blocks in LOCKWAIT, at most until the entry is due for renewal, and renews the entry if nothing
         woke it. Returns the token if the lock is ours, and otherwise None.
         """
@@ -191,7 +191,7 @@ class RaftLock(Locker):
         entry.renewed_at = now
         return None
 
-    def _claim(self, entry: "_QueueEntry", secrets_to_check: Sequence[str]) -> int | None:
+    def _claim(self, entry: _QueueEntry, secrets_to_check: Sequence[str]) -> int | None:
         """Joins the queue or renews the entry, and returns the fencing token if the entry is first.
 
         In the same request, it removes entries that are known to have expired, and checks whether the entries

@@ -125,7 +125,7 @@ class Servers:
     ) -> None:
         self.close()
 
-    def _wait_for_ready(self, wait_s: float) -> list["_ServerConnection"]:
+    def _wait_for_ready(self, wait_s: float) -> list[_ServerConnection]:
         """Waits up to `wait_s` until a connection is ready, and returns all that are; an empty list if none
         is.
         """
@@ -156,7 +156,7 @@ class _ServerConnection:
         timeout_s: float,
         setup: Sequence[tuple[str, ...]],
         greeting: tuple[str, ...],
-        poll: "select.poll",
+        poll: select.poll,
     ) -> None:
         self.fd = -1
         """The descriptor of the socket; -1 while there is none."""

@@ -179,14 +179,14 @@ def mask_output() -> None:
         setattr(sys, name, io.TextIOWrapper(masked, "utf-8", "backslashreplace", line_buffering=True))
 
 
-def mask_pages(app: "Flask") -> None:
+def mask_pages(app: Flask) -> None:
     """Adds a hook that masks the app's JSON, CSV and HTML responses: Locust's page, its report and its
     tables. What the lab's own routes serve is masked already.
     """
     from flask import request
 
     @app.after_request
-    def mask(response: "Response") -> "Response":
+    def mask(response: Response) -> Response:
         maskers = {"application/json": mask_json, "text/csv": mask_table, "text/html": _mask_page}
         masker = maskers.get(response.mimetype or "")
         if masker and not response.direct_passthrough and not request.path.startswith("/faultlab/"):

@@ -4,9 +4,7 @@ A secret is recognised by its context: it is the login of a URL, or the value of
 name. A `SecretFinder` collects the values in such contexts. A `Masker` that is given those values also masks
 them wherever else they appear, as in an exception's message.
 
-Possessive quantifiers keep the patterns' time linear. They follow only single characters: before Python
-3.11.5, they match wrongly after a group.
-"""
+Possessive quantifiers keep the patterns' time linear."""
 
 import base64
 import copy
@@ -239,7 +237,7 @@ def _split_into_fields(value: str) -> Iterator[str]:
     """Yields what code may take out of a value: the strings of JSON, or the fields of `ann:a,bob=b`."""
     try:
         nodes = [json.loads(value)]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         nodes = [value]
     while nodes:
         node = nodes.pop()

@@ -35,7 +35,7 @@ def find_secret_literals(masker: Masker, source: str) -> list[Span]:
         for node in ast.walk(ast.parse(source)):
             for value in _iter_secret_expressions(masker, node):
                 literals += _iter_string_literals(value)
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return []
     line_starts = [0, *accumulate(map(len, code.splitlines(keepends=True)))]
     spans: set[Span] = set()

@@ -10,7 +10,7 @@ import contextlib
 import hmac
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 from aiohttp import web
@@ -20,8 +20,6 @@ from faultlab.contract.member import EXPIRED_HEADER, KEY_HEADER
 
 from .errors import ListenError
 from .events import EventRing
-
-EventT = TypeVar("EventT", bound=msgspec.Struct)
 
 MAX_WATCHERS = 64
 """The limit on open `/events` streams. Further requests get status 503."""
@@ -38,7 +36,7 @@ Action = Callable[[bytes], Awaitable[tuple[int, msgspec.Struct]]]
 _RequestHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
-class ObservableMember(Protocol[EventT]):
+class ObservableMember[EventT: msgspec.Struct](Protocol):
     """The interface that a member exposes on its admin port."""
 
     incarnation: str
@@ -61,10 +59,10 @@ class ObservableMember(Protocol[EventT]):
         ...
 
 
-class AdminServer(Generic[EventT]):
+class AdminServer[EventT: msgspec.Struct]:
     """The HTTP server of one member's admin port."""
 
-    def __init__(self, member: "ObservableMember[EventT]") -> None:
+    def __init__(self, member: ObservableMember[EventT]) -> None:
         self._member = member
         self._watchers = 0
         self._stopping = asyncio.Event()
@@ -211,7 +209,7 @@ class AdminServer(Generic[EventT]):
 
     @staticmethod
     async def _wait(
-        added: asyncio.Event, stopping: "asyncio.Future[Any]", response: web.StreamResponse
+        added: asyncio.Event, stopping: asyncio.Future[Any], response: web.StreamResponse
     ) -> None:
         """Waits for a new event or for shutdown. Writes a keep-alive comment if neither comes in time."""
         waiting: asyncio.Future[Any] = asyncio.ensure_future(added.wait())

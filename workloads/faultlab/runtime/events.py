@@ -3,9 +3,6 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterator
-from typing import Generic, TypeVar
-
-EventT = TypeVar("EventT")
 
 RING_EVENTS = 10_000
 """The ring's capacity.
@@ -16,7 +13,7 @@ MIN_KEPT_EVENTS = 200
 """The newest events never expire, so that a quiet member can still tell how it came to its state."""
 
 
-class EventRing(Generic[EventT]):
+class EventRing[EventT]:
     """Keeps the newest events by id, and wakes watchers when an event is added."""
 
     def __init__(self, capacity: int = RING_EVENTS) -> None:
@@ -67,7 +64,7 @@ class EventRing(Generic[EventT]):
         start = max(0, len(self._events) - missing)
         return [self._events[i] for i in range(start, min(start + limit, len(self._events)))]
 
-    def watch(self) -> "EventWatch":
+    def watch(self) -> EventWatch:
         """Returns a context manager whose `asyncio.Event` is set whenever an event is added."""
         return EventWatch(self._watchers)
 

@@ -63,5 +63,5 @@ class LieSwitch:
         try:
             order = json.loads(self._page[_ORDER:].partition(b"\0")[0])
             return Lie(order["lie"], tuple(order["liars"])) if order["lie"] in self._offered else None
-        except (ValueError, KeyError):  # It is being written.
+        except ValueError, KeyError:  # It is being written.
             return None

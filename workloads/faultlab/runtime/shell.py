@@ -54,7 +54,7 @@ class MemberShell(ABC):
         """Releases the data directory. Unless `idle`, the disk thread is still writing to it."""
 
     @abstractmethod
-    def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+    def collect_own_metrics(self) -> tuple[Numbers, Numbers, LabelledNumbers]:
         """Returns the system's gauges, counters and labelled counters."""
 
     async def start(self) -> None:

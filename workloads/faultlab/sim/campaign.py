@@ -49,7 +49,7 @@ class CampaignTally(msgspec.Struct):
 
 def run_campaign(
     run_seed: RunSeed, seeds: Sequence[int], jobs: int, rule: str | None = None
-) -> Generator[SimulationOutcome, None, None]:
+) -> Generator[SimulationOutcome]:
     """Runs all `seeds` on `jobs` processes, and yields the outcomes in the order of `seeds`.
 
     Close the iterator to stop early, which also ends the processes. A run that raises yields a failed

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 import msgspec
 
@@ -51,10 +51,7 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, rename="camel", forbid_unk
         return self.simulate(None if trace is None else trace.append)
 
 
-CaseT = TypeVar("CaseT", bound=Case)
-
-
-def read_case(path: Path, kind: type[CaseT]) -> CaseT:
+def read_case[CaseT: Case](path: Path, kind: type[CaseT]) -> CaseT:
     """Reads a saved case. Raises ValueError if the file is malformed, or OSError."""
     try:
         document = msgspec.json.decode(path.read_bytes(), type=dict[str, Any])
@@ -66,7 +63,9 @@ def read_case(path: Path, kind: type[CaseT]) -> CaseT:
         raise ValueError(f"{path} is not a simulator case: it is nested too deeply") from error
 
 
-def shrink_case(case: CaseT, violation: str, max_attempts: int = 150) -> tuple[CaseT, ShrinkResult[Any]]:
+def shrink_case[CaseT: Case](
+    case: CaseT, violation: str, max_attempts: int = 150
+) -> tuple[CaseT, ShrinkResult[Any]]:
     """Returns (a smaller case that breaks the same invariant as `violation`, the shrink result)."""
     invariant = get_invariant_name(violation)
 

@@ -8,21 +8,17 @@ reported).
 """
 
 from collections.abc import Callable, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
 from .action import Action
 
-Item = TypeVar("Item")
-Options = TypeVar("Options", bound=msgspec.Struct)
-"""A system's options for a run. Their `clients.operations` is the number of client requests."""
-
 Fails = Callable[[Any, Sequence[Action]], bool]
 """Returns whether a run with these options and this plan still breaks the original invariant."""
 
 
-class ShrinkResult(msgspec.Struct, Generic[Options], frozen=True):
+class ShrinkResult[Options: msgspec.Struct](msgspec.Struct, frozen=True):
     """The result of shrinking: the smaller run's options and plan, and the attempts used."""
 
     options: Options
@@ -47,7 +43,7 @@ class _Budget:
         return True
 
 
-def shrink(
+def shrink[Options: msgspec.Struct](
     options: Options, plan: Sequence[Action], fails: Fails, max_attempts: int = 150
 ) -> ShrinkResult[Options]:
     """Removes faults and operations from a failing run while it still fails, and returns the smaller run.
@@ -60,12 +56,14 @@ def shrink(
     return ShrinkResult(fewer, tuple(kept), budget.used, minimal)
 
 
-def shrink_list(items: list[Item], fails: Callable[[list[Item]], bool], max_attempts: int) -> list[Item]:
+def shrink_list[Item](
+    items: list[Item], fails: Callable[[list[Item]], bool], max_attempts: int
+) -> list[Item]:
     """Returns `items` without those that `fails` does not need, calling it at most `max_attempts` times."""
     return _ddmin(items, fails, _Budget(max_attempts))[0]
 
 
-def _ddmin(
+def _ddmin[Item](
     items: list[Item], fails: Callable[[list[Item]], bool], budget: _Budget
 ) -> tuple[list[Item], bool]:
     """Runs ddmin: removes halves, then quarters, and so on down to single items.

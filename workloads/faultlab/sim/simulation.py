@@ -5,10 +5,10 @@ invariants. Faults come from faults.py.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Generic
+from typing import Any
 
 from faultlab.sim.hardware.clocks import MachineClock
-from faultlab.sim.hardware.machine import Machine, NodeT, Process
+from faultlab.sim.hardware.machine import Machine, Node, Process
 from faultlab.sim.hardware.network import Network, NetworkOptions
 from faultlab.sim.hardware.transport import Transport
 
@@ -18,7 +18,7 @@ from .streams import RandomStreams
 from .trace import Trace, TraceRecorder
 
 
-class Simulation(Generic[NodeT]):
+class Simulation[NodeT: Node]:
     """The base class of every system's simulation."""
 
     def __init__(

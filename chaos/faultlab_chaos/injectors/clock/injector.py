@@ -411,7 +411,7 @@ def _make_state(names: _Names, message: str, lease_ms: int, reached_unix_ns: int
     return InjectionState(*names, not message, message, lease_ms, reached_unix_ns)
 
 
-def _shift_at_failpoint(pause: Attachment, lock: "threading.RLock", shift: Callable[[], object]) -> None:
+def _shift_at_failpoint(pause: Attachment, lock: threading.RLock, shift: Callable[[], object]) -> None:
     """Starts a thread that waits until `pause` reaches its failpoint, calls `shift` under `lock`, and ends
     the pause. If the pause ends first, `shift` is not called.
     """

@@ -27,7 +27,7 @@ class Note(NamedTuple):
     """The start time in monotonic nanoseconds."""
 
     @classmethod
-    def of(cls, owner: str, injection: ClockInjection, pod: PodRef, began: int = 0) -> "Note":
+    def of(cls, owner: str, injection: ClockInjection, pod: PodRef, began: int = 0) -> Note:
         """Builds the note for one pod's shift, hashing the names of the owner and the target."""
         target = hash_names(injection.id, pod.namespace, pod.name, pod.container_id)
         return cls(
@@ -41,7 +41,7 @@ class Note(NamedTuple):
         )
 
     @classmethod
-    def decode(cls, stored: bytes) -> "Note | None":
+    def decode(cls, stored: bytes) -> Note | None:
         """Parses a stored note. Returns None if the bytes are no note."""
         magic, *fields = _FORMAT.unpack(stored)
         return cls(*fields) if magic == _MAGIC else None

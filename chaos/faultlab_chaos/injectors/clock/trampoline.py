@@ -56,7 +56,7 @@ class Settings(NamedTuple):
             return self.left
         return self.shown[1] - self.began + ((now - self.began) * self.rate >> 32)
 
-    def with_deadline(self, until: int) -> "Settings":
+    def with_deadline(self, until: int) -> Settings:
         """Returns these settings with the deadline `until`.
 
         After the deadline, a monotonic clock keeps the time that it gained, and catches up on time that it

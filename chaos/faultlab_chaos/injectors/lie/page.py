@@ -27,7 +27,7 @@ class Page:
         self._descriptor = descriptor
 
     @classmethod
-    def open_for_process(cls, pid: int) -> "Page | None":
+    def open_for_process(cls, pid: int) -> Page | None:
         """Opens the page of a process or of one of its descendants, if there is one."""
         for descendant in read_process_tree(pid):
             for number, target in iter_descriptors(descendant):

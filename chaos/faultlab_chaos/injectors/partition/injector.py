@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future, wait
 from dataclasses import dataclass, field
 from functools import partial
-from typing import ClassVar, Final, TypeVar
+from typing import ClassVar, Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count, check_pod
@@ -47,8 +47,6 @@ from faultlab_chaos.injectors.partition.tables import (
     make_table_name,
 )
 from faultlab_chaos.injectors.partition.workers import PodWorkers
-
-T = TypeVar("T")
 
 _log = logging.getLogger(__name__)
 MAX_DROP_RULES: Final = 512
@@ -210,7 +208,7 @@ class PartitionInjector:
             except ChaosError as error:
                 _log.warning("container %s could not be inspected: %s", container.container_id, error)
 
-    def _run_in_tracked(self, inode: int, work: Callable[[Partitions], T]) -> T | None:
+    def _run_in_tracked[T](self, inode: int, work: Callable[[Partitions], T]) -> T | None:
         """Runs `work` on the tables of a tracked namespace, and returns its result.
 
         Returns None if `work` fails, which is logged, or if the namespace is gone, which ends its tracking.

@@ -21,7 +21,7 @@ import errno
 import hashlib
 import socket
 from collections.abc import Iterable, Mapping
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -54,7 +54,7 @@ Without it, a pod that drops a neighbour's packets could not send to that neighb
 both ways.
 """
 
-Chains: TypeAlias = Mapping[tuple[str, int], Iterable[bytes]]
+type Chains = Mapping[tuple[str, int], Iterable[bytes]]
 """The rules of a table's chains, by the name and the hook of each."""
 
 
@@ -170,7 +170,7 @@ def _parse_label(comment: bytes) -> Label | None:
     """Decodes a comment as a JSON `Label`, or returns None if the comment is something else."""
     try:
         return msgspec.json.decode(comment, type=Label)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return None
 
 

@@ -7,13 +7,12 @@ transaction is in force, and other threads close the socket.
 
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Final, TypeVar
+from typing import Final
 
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.injectors import nftables
 from faultlab_chaos.injectors.partition.tables import Partitions
 
-T = TypeVar("T")
 _THREADS: Final = 8
 
 
@@ -27,7 +26,7 @@ class PodWorkers:
         self._pool = ThreadPoolExecutor(_THREADS, "pods")
         self._closing = ThreadPoolExecutor(_THREADS, "closing")
 
-    def start(self, namespace: NetworkNamespace, work: Callable[[Partitions], T]) -> Future[T]:
+    def start[T](self, namespace: NetworkNamespace, work: Callable[[Partitions], T]) -> Future[T]:
         """Starts `work` on the namespace's tables in a pool thread, and returns its future.
 
         The namespace may be closed once the future is done.
@@ -43,7 +42,7 @@ class PodWorkers:
 
         return self._pool.submit(visit)
 
-    def run(self, namespace: NetworkNamespace, work: Callable[[Partitions], T]) -> T:
+    def run[T](self, namespace: NetworkNamespace, work: Callable[[Partitions], T]) -> T:
         """Starts `work` and waits for its result. Raises NamespaceRefused or what `work` raises."""
         return self.start(namespace, work).result()
 

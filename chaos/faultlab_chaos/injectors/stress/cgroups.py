@@ -118,7 +118,7 @@ class Cgroups:
         for limit_file, usage_file, events_file in _MEMORY_FILES:
             try:
                 limit, usage = (int((cgroup / name).read_text()) for name in (limit_file, usage_file))
-            except (OSError, ValueError):  # The other version of cgroups, or "max".
+            except OSError, ValueError:  # The other version of cgroups, or "max".
                 continue
             if limit >= _UNLIMITED:
                 break

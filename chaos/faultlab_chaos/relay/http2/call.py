@@ -23,8 +23,8 @@ class Call:
         self,
         link: Link,
         caller: Stream,
-        open_stream: Callable[["Call"], Generator[None, None, Stream | None]],
-        wake: Callable[["Call"], None],
+        open_stream: Callable[[Call], Generator[None, None, Stream | None]],
+        wake: Callable[[Call], None],
     ) -> None:
         """`open_stream` waits for a stream to the server, and returns None if the server accepts no more.
 

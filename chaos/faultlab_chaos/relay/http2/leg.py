@@ -71,7 +71,7 @@ def starts_with_settings(data: bytes) -> bool:
 class Stream:
     """One HTTP/2 stream of a leg: what has arrived and is not passed on yet, and how much may be sent."""
 
-    def __init__(self, leg: "Leg", number: int) -> None:
+    def __init__(self, leg: Leg, number: int) -> None:
         self.leg = leg
         self.number = number
         self.head: Headers | None = None

@@ -61,7 +61,7 @@ class Throttle(Effect):
     time that the others leave.
     """
 
-    _active: ClassVar[list["Throttle"]] = []
+    _active: ClassVar[list[Throttle]] = []
     """The active throttles. A worker serves one container, so they all act on the same container."""
 
     problem = "its threads have not been seen stopped yet"

@@ -178,7 +178,7 @@ class FileSearch:
                     self._modules[file] = find_mentions(
                         ast.parse(self._read_content(file)), str(file), self._env
                     )
-            except (SyntaxError, ValueError, RecursionError, MemoryError):
+            except SyntaxError, ValueError, RecursionError, MemoryError:
                 self._modules[file] = Mentions()  # If it is ever imported, the load names the line.
 
     def _read_content(self, file: Path) -> bytes:

@@ -128,6 +128,6 @@ def _list_ignored(repository: Path) -> set[Path] | None:
         process = subprocess.run(
             command, cwd=repository, capture_output=True, timeout=_GIT_TIMEOUT_S, check=True
         )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return None
     return {repository / name for name in os.fsdecode(process.stdout).split("\0") if name}

@@ -133,7 +133,7 @@ class ExerciseSession:
         dialogue.print_paragraphs(f"Running {self._path} ...", style="dim")
         try:
             code = decode_source(source)
-        except (SyntaxError, UnicodeError, LookupError):
+        except SyntaxError, UnicodeError, LookupError:
             code = ""
             result = Result(outcome="error", message="Python cannot read this file. Save it as UTF-8.")
         else:

@@ -92,7 +92,7 @@ def _read_test(file: Path) -> PastTest | None:
     try:
         stored = msgspec.json.decode(file.read_bytes(), type=_StoredVerdict)
         stored.started_at.astimezone()  # Not every year has a local time.
-    except (OSError, ValueError, OverflowError, RecursionError):
+    except OSError, ValueError, OverflowError, RecursionError:
         return None
     if stored.world != WORLD:
         return None
@@ -153,7 +153,7 @@ def write_list(results_folder: Path) -> Path | None:
         (results_folder / LIST_FILE).write_text(
             report.render_list(rows, len(tests) - len(rows)), encoding="utf-8"
         )
-    except (OSError, CliError):
+    except OSError, CliError:
         return None
     return results_folder / LIST_FILE
 

@@ -44,7 +44,7 @@ class _Settings(Table, frozen=True, kw_only=True):
 class _Scheduler(Transport):
     """The adversary of the FLP theorem. It only delays messages, and never loses or changes one."""
 
-    def __init__(self, stage: "PaxosStage") -> None:
+    def __init__(self, stage: PaxosStage) -> None:
         super().__init__(stage.simulation)
         self._stage = stage
         self._held: list[tuple[Ballot, SimLink, int, bytes]] = []

@@ -239,7 +239,7 @@ def _format_label(body: bytes) -> str:
             for name, value in fields.items()
             if name not in _ENVELOPE_FIELDS
         ]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return excerpt(body)
     return " ".join([str(fields.get("type", "")), *rest])[:200].strip()
 

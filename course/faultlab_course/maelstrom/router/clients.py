@@ -37,7 +37,7 @@ class Wait(NamedTuple):
     duration_ns: int
 
 
-ClientScript = Generator[Request | Wait, Reply, None]
+ClientScript = Generator[Request | Wait, Reply]
 """A generator for one operation of a client. It yields requests and waits, and is sent the replies."""
 
 

@@ -108,7 +108,7 @@ class Network:
         """
         try:
             envelope = decode_envelope(line)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             if not line.strip():
                 return
             raise explain_bad_line(node, line) from None

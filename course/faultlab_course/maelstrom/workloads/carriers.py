@@ -105,7 +105,7 @@ def _find_fields_with(body: bytes, number: int) -> set[_Field]:
     """Returns the fields whose value is the number, or that contain it as an item or a key at any depth."""
     try:
         todo: list[tuple[str, Any]] = [("", msgspec.json.decode(body))]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return set()
     found: set[_Field] = set()
     while todo:

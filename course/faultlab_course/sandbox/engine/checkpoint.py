@@ -13,14 +13,11 @@ from enum import Enum
 from functools import cache, lru_cache
 from pathlib import PurePath
 from types import CellType, CodeType, FunctionType, MappingProxyType, MethodType, ModuleType
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
 from faultlab.sim.hardware.files import Inode
-
-Root = TypeVar("Root")
-Content = TypeVar("Content", bound=Hashable)
 
 _IMMUTABLE_TYPES = (
     type,
@@ -36,7 +33,7 @@ _IMMUTABLE_TYPES = (
 )
 
 
-class Checkpoint(Generic[Root]):
+class Checkpoint[Root]:
     """An object and all that it refers to, as they are now."""
 
     def __init__(self, root: Root) -> None:
@@ -80,7 +77,7 @@ class _Pickler(pickle.Pickler):
         scope = _Reference(function.__globals__)
         return FunctionType, (function.__code__, scope, None, function.__defaults__, function.__closure__)
 
-    def reduce_reference(self, reference: "_Reference") -> Any:
+    def reduce_reference(self, reference: _Reference) -> Any:
         """Pickles a reference as the shared object that it points to, which is not copied."""
         return self.share(reference.value)
 
@@ -98,7 +95,7 @@ class _Pickler(pickle.Pickler):
         # Pickle would look for `__setstate__` on the empty object, whose `__getattr__` then never returns.
         return _create_empty, (type(proxy),), vars(proxy), None, None, _fill_object
 
-    def reduce_digest(self, digest: "hashlib.blake2b") -> Any:
+    def reduce_digest(self, digest: hashlib.blake2b) -> Any:
         """Pickles a hash as a shared copy of its state, which is copied again when it is loaded."""
         return _copy_digest, (_Reference(digest.copy()),)
 
@@ -119,7 +116,7 @@ class _Reference:
 
 
 @lru_cache(maxsize=1024)
-def _intern(content: Content) -> Content:
+def _intern[Content: Hashable](content: Content) -> Content:
     """Returns a recent equal value if there is one, so that equal contents share their memory."""
     return content
 
@@ -187,6 +184,6 @@ def _create_file(content: tuple[bytes, bytes, tuple[Any, ...]], pending: list[An
     return file
 
 
-def _copy_digest(digest: "hashlib.blake2b") -> "hashlib.blake2b":
+def _copy_digest(digest: hashlib.blake2b) -> hashlib.blake2b:
     """Returns a copy of a hash's state, so that each restored simulation has its own."""
     return digest.copy()

@@ -47,7 +47,7 @@ class Tape:
         action = self.actions[bisect_right(self._ends, position)]
         return TICK if action.verb == "wait" else action
 
-    def copy_until(self, position: int) -> "Tape":
+    def copy_until(self, position: int) -> Tape:
         """Returns a copy that ends at `position`, which counts one for each action and for each 10 ms of
         waiting. A wait that spans the position is shortened.
         """

@@ -4,8 +4,6 @@ Clients request WebSocket or SPDY. As far as possible, errors are raised before 
 response can still be a Status.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The pod subresources `log` and `eviction`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
@@ -197,7 +195,7 @@ def _parse_since(query: Mapping[str, str]) -> datetime | None:
         return None
     try:
         return datetime.fromisoformat(text).astimezone(UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise BadRequest(f"invalid sinceTime: {text!r} is no time of RFC 3339") from None
 
 

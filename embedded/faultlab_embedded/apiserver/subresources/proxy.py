@@ -4,8 +4,6 @@ Bodies stream in both directions, and the pod's response is passed on unchanged.
 proxy does not rewrite links in HTML, so pages behind it must use relative links.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The scale subresource: one small object through which replicas are read and set."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aiohttp import web

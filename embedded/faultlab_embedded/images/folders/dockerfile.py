@@ -28,7 +28,7 @@ class Instruction(NamedTuple):
         """Returns the words of `["a", "b"]`; None for any other text."""
         try:
             value = json.loads(self.text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
         return (
             value

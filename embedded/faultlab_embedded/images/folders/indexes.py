@@ -156,7 +156,7 @@ def read_machine_options(variables: Mapping[str, str]) -> list[Option]:
     paths = map(Path, list_configuration_paths(variables, os.path.expanduser("~")))
     try:
         return read_pip_options([read_text(path) for path in paths if os.path.isfile(path)], variables)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return read_pip_options([], variables)  # pip reports a broken file.
 
 

@@ -52,7 +52,7 @@ class FolderRegistry:
         """Returns the folders by image name, or {} without a file. Raises ImageError if it is unreadable."""
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=dict[str, Folder])
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return {}
         except (OSError, ValueError, msgspec.DecodeError) as error:
             raise ImageError(f"cannot read {self._file}: {error}; repair or delete it") from error

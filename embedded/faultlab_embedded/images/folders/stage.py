@@ -160,7 +160,7 @@ class Stage:
         if not indexes.PYPI.match(address):
             self.required_indexes.setdefault(indexes.normalize_address(address), origin)
 
-    def inherit_packages(self, origin: "Stage") -> None:
+    def inherit_packages(self, origin: Stage) -> None:
         """Inherits another stage's installs, and all that is known about its indexes."""
         self.installs += [install for install in origin.installs if install not in self.installs]
         self.skipped = list(dict.fromkeys([*origin.skipped, *self.skipped]))

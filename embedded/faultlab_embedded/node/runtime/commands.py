@@ -1,7 +1,5 @@
 """Commands run in a running container: probes, hooks and `kubectl exec`."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -37,7 +35,7 @@ async def run(launcher: Launcher, pid: int, exec_spec: ExecSpec, timeout_s: floa
     try:
         async with asyncio.timeout(timeout_s):
             code = await process.exited
-    except (TimeoutError, asyncio.CancelledError):
+    except TimeoutError, asyncio.CancelledError:
         process.kill_group()
         raise
     return code, collected.decode(errors="replace")

@@ -1,7 +1,5 @@
 """A container's postStart and preStop hooks."""
 
-from __future__ import annotations
-
 import asyncio
 
 import aiohttp

@@ -1,7 +1,5 @@
 """Starts processes in namespaces through the shim and reports when and how they ended."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Container probes. They are sent from the node's address, so a partition between pods never affects them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress

@@ -4,8 +4,6 @@ Containers become its children by reparenting, and so does every orphan of a pod
 namespace: all are waited for here, and nowhere else.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -12,8 +12,6 @@ which is PID 1 of the world. The program itself is PID 1 of its PID namespace, a
 signals directly, and a program without a handler for SIGTERM ignores it until the grace is over.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -4,8 +4,6 @@ An exec probe runs a command every second, and a new interpreter for each comman
 than the rest of the node. The node cannot fork the shims itself, because it has threads and a large heap.
 """
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Writes the subset of runc's `state.json` by which agents find containers, as on a cluster's node."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Mapping

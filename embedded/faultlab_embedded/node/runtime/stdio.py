@@ -1,7 +1,5 @@
 """Standard streams of a container's processes, seen from the node: pipes, or a terminal."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import fcntl

@@ -1,9 +1,7 @@
-"""The Linux calls that Python 3.11 lacks: namespaces, mounts, prctl. Standard library only.
+"""The Linux calls that some or all builds of Python lack: namespaces, mounts, prctl. Standard library only.
 
 Every function raises `OSError` with the call and its arguments in the message.
 """
-
-from __future__ import annotations
 
 import ctypes
 import os

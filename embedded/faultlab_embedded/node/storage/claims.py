@@ -1,7 +1,5 @@
 """PersistentVolumeClaims: each one is a directory below HOME, bound at once and deleted with the claim."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

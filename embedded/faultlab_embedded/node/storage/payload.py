@@ -5,8 +5,6 @@ name is a link through `..data`, so that a change of many files is seen at once 
 whole.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable, Iterable

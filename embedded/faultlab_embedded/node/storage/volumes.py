@@ -4,8 +4,6 @@
 go with the claim. `fsGroup` is not applied: in a user namespace there is one user. Sizes are not enforced.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable, Mapping

@@ -8,8 +8,6 @@ This is simpler than Kubernetes in two ways, and the same otherwise:
 A field that a manager applied before and omits now is removed, unless another manager owns it too.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from faultlab_embedded.schema.times import now_rfc3339

@@ -5,8 +5,6 @@ list, `.` the containing map or item itself, an empty tree a field that is owned
 Source: kubernetes.io, "Server-Side Apply"; sigs.k8s.io/structured-merge-diff.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

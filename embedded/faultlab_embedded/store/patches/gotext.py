@@ -1,7 +1,5 @@
 """Values as Go's `%v` prints them, which is how some errors of kube-apiserver show them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

@@ -4,8 +4,6 @@ Source: kubernetes/community, `contributors/devel/sig-api-machinery/strategic-me
 by which key is read from the kind's schema (`x-kubernetes-patch-merge-key`, `x-kubernetes-patch-strategy`).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from faultlab_embedded.store.errors import Unclassified

@@ -3,8 +3,6 @@
 Source of rules and wording: sigs.k8s.io/structured-merge-diff, `typed/validate.go`.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from typing import Any

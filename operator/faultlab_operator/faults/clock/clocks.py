@@ -50,7 +50,7 @@ def injections(fault: ClockFault, pods: Mapping[str, PodLocation]) -> dict[str, 
     }
 
 
-async def prove(agents: "Agents", fault: ClockFault, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, fault: ClockFault, scope: Scope, active: bool) -> Proof:
     """Verifies the fault, or its heal if `active` is False, by reading the members' clocks through their own
     code and memory. The fault's proof fails if another container still serves. Raises AgentError.
     """

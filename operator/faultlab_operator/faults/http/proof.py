@@ -25,13 +25,13 @@ if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
 
 
-async def measure(agents: "Agents", fault: HttpFault, scope: Scope) -> None:
+async def measure(agents: Agents, fault: HttpFault, scope: Scope) -> None:
     """Updates the fault's status with the current caller addresses and the relays' latest counts."""
     update_addresses(fault, scope)
     await _collect(agents, fault, scope)
 
 
-async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, fault: HttpFault, scope: Scope, active: bool) -> Proof:
     """Collects the relays' counts into the status, and proves the effect by a real request that was affected,
     or the heal by no relay having the rule any more.
 
@@ -58,7 +58,7 @@ async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) 
     return Proof(True, describe_requests(counts))
 
 
-async def _collect(agents: "Agents", fault: HttpFault, scope: Scope) -> list[InjectionState]:
+async def _collect(agents: Agents, fault: HttpFault, scope: Scope) -> list[InjectionState]:
     """Fetches the relays' counts from the agents into the status, marking a relay that its agent has
     forgotten as lost. Returns the fault's active injections. Raises AgentError.
     """

@@ -171,7 +171,7 @@ class RunRelays:
         assert plan_relays is not None
         try:
             plan = plan_relays(fault, self._context.find_scope(fault), LEASE_MS)
-        except (NotYet, Refusal):
+        except NotYet, Refusal:
             return RelayPlan({}, "", ends_connections=False)
         possible = {
             node: relay

@@ -66,7 +66,7 @@ def injections(fault: LieFault, pods: Mapping[str, PodLocation]) -> dict[str, An
     }
 
 
-async def prove(agents: "Agents", fault: LieFault, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, fault: LieFault, scope: Scope, active: bool) -> Proof:
     """Proves that the targets lie or, unless `active`, that they have stopped. Raises AgentError.
 
     A liar's own word proves nothing, so the system's evidence decides. The liar's count of tampered messages

@@ -36,7 +36,7 @@ class ClusterAddresses(NamedTuple):
         return next((owner for owner, own in self.owners.items() if addresses & own), "")
 
 
-async def read(services: "Services") -> ClusterAddresses:
+async def read(services: Services) -> ClusterAddresses:
     """Reads the addresses of the cluster's nodes, API server, Services and pods. Raises NotYet.
 
     It takes the declared ranges, and single addresses too, because many network plugins ignore the nodes'

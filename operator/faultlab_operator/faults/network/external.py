@@ -38,7 +38,7 @@ _FAILURES: Final = {
 }
 
 
-async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, scope: Scope) -> None:
+async def look_up(services: Services, agents: Agents, fault: NetworkFault, scope: Scope) -> None:
     """Writes the hosts' addresses into the status, and the cluster's own among them.
 
     Before the fault begins, raises Refusal or NotYet for a host that it cannot affect. Later it only adds
@@ -85,7 +85,7 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
         _check_families(status.external_networks, pods)
 
 
-async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, fault: NetworkFault, scope: Scope, active: bool) -> Proof:
     """Proves the fault by the real packets that have met it, or proves its heal if `active` is False.
 
     Stores the agents' counts in the status, and the proof is pending until a packet has matched. Raises
@@ -113,7 +113,7 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
     )
 
 
-async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[str, PodLocation]) -> Proof:
+async def _prove_heal(agents: Agents, fault: NetworkFault, targets: Mapping[str, PodLocation]) -> Proof:
     """Returns a proof that holds if no agent has the fault's rule and no fault-free target has a detour."""
     remaining: list[str] = []
     for node in sorted({pod.node for pod in targets.values()}):

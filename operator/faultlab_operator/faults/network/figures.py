@@ -43,7 +43,7 @@ class Figure(NamedTuple):
     """
 
 
-async def measure(agents: "Agents", fault: NetworkFault, scope: Scope) -> None:
+async def measure(agents: Agents, fault: NetworkFault, scope: Scope) -> None:
     """Reads the agents' packet counters into the status, and compares them with the spec.
 
     The status keeps the counts of each epoch, so they survive restarts of agents and of the operator.

@@ -4,15 +4,13 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress
 from itertools import chain
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.wire import PER_POD_MS
 from faultlab_operator.faults.contract import AgentClient
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodLocation, find_reachable_addresses, get_family
-
-T = TypeVar("T")
 
 
 class Path(NamedTuple):
@@ -145,7 +143,7 @@ def _make_train(number: int, probe: Probe, port: int) -> traffic.Train:
     )
 
 
-def _group_by_node(items: Iterable[T], pod_of: Callable[[T], PodLocation]) -> list[tuple[str, list[T]]]:
+def _group_by_node[T](items: Iterable[T], pod_of: Callable[[T], PodLocation]) -> list[tuple[str, list[T]]]:
     """Returns pairs of a node's name and the items whose pod runs on that node."""
     groups: dict[str, list[T]] = {}
     for element in items:

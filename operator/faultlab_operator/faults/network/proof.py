@@ -54,7 +54,7 @@ _Arrivals = Mapping[tuple[Path, str], Sequence[Arrival]]
 """What arrived of each probe, by its path and the name of its test."""
 
 
-async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, fault: NetworkFault, scope: Scope, active: bool) -> Proof:
     """Proves that the fault is in effect or, unless `active`, that it is gone.
 
     Raises AgentError if nothing can be measured now.
@@ -69,7 +69,7 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
     return await prove_with_services(agents, fault.status, scope, between_pods, min_delay_ms)
 
 
-async def _prove_between_pods(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
+async def _prove_between_pods(agents: Agents, fault: NetworkFault, scope: Scope, active: bool) -> Proof:
     """Proves the effect, or the heal if not `active`, among the running pods.
 
     After an AgentError, retries without the pods that another fault keeps down.
@@ -95,7 +95,7 @@ async def _prove_between_pods(agents: "Agents", fault: NetworkFault, scope: Scop
 
 
 async def _prove_among(
-    agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodLocation], active: bool
+    agents: Agents, fault: NetworkFault, pods: Mapping[str, PodLocation], active: bool
 ) -> Proof:
     """Probes a sample of edges among `pods`, and returns whether only the fault's edges are affected.
 
@@ -138,7 +138,7 @@ async def _prove_among(
 
 
 async def _send_probes(
-    agents: "Agents", fault: NetworkFault, hit: Sequence[Path], spared: Sequence[Path]
+    agents: Agents, fault: NetworkFault, hit: Sequence[Path], spared: Sequence[Path]
 ) -> _Arrivals:
     """Sends the planned probes on the affected and spared paths, and returns arrivals by path and test."""
     affected = set(hit)
@@ -152,7 +152,7 @@ async def _send_probes(
 
 
 async def _find_missing_effects(
-    agents: "Agents", fault: NetworkFault, hit: list[Path], arrivals: _Arrivals
+    agents: Agents, fault: NetworkFault, hit: list[Path], arrivals: _Arrivals
 ) -> list[str]:
     """Returns a problem for each effect that one of the fault's own paths does not show, or a single problem
     if there is no path. Tests a reset with new connections, and other effects by `arrivals`.
@@ -304,14 +304,14 @@ def _compute_extra_delay_ms(test: Sequence[Arrival], control: Sequence[Arrival])
     return min(arrival.transit_ms for arrival in test) - min(arrival.transit_ms for arrival in control)
 
 
-async def _find_unexplained(agents: "Agents", fault: NetworkFault, silent: set[Path]) -> list[Path]:
+async def _find_unexplained(agents: Agents, fault: NetworkFault, silent: set[Path]) -> list[Path]:
     """Returns the silent paths whose target is under no other fault, such as a partition."""
     busy = await _find_pods_under_other_faults(agents, fault, (path.target for path in silent))
     return sorted((path for path in silent if path.target.ref.name not in busy), key=str)
 
 
 async def _find_pods_under_other_faults(
-    agents: "Agents", fault: NetworkFault, pods: Iterable[PodLocation]
+    agents: Agents, fault: NetworkFault, pods: Iterable[PodLocation]
 ) -> set[str]:
     """Returns the names of the pods on the same nodes and in this namespace that another fault affects."""
     nodes = {pod.node for pod in pods}
@@ -321,7 +321,7 @@ async def _find_pods_under_other_faults(
     return {other.name for other in others if other.namespace == fault.target_namespace}
 
 
-async def _find_missing_resets(agents: "Agents", fault: NetworkFault, paths: list[Path]) -> list[str]:
+async def _find_missing_resets(agents: Agents, fault: NetworkFault, paths: list[Path]) -> list[str]:
     """Opens a test connection over each path, and returns a problem for each that is not reset.
 
     Handshakes are ordinary traffic. One that another effect drops or delays proves nothing either way.
@@ -336,7 +336,7 @@ async def _find_missing_resets(agents: "Agents", fault: NetworkFault, paths: lis
 
 
 async def _prove_dns(
-    agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodLocation], expected: traffic.ProbeOutcome
+    agents: Agents, fault: NetworkFault, pods: Mapping[str, PodLocation], expected: traffic.ProbeOutcome
 ) -> Proof:
     """Proves a DNS fault or its heal: each pod looks up a name that exists, once as a test and once as a
     control. The proof holds if the test ends in `expected` in the targets, and all other lookups succeed.

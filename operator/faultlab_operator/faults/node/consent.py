@@ -18,7 +18,7 @@ OBSTACLES: Final = frozenset({"NodeFaultsOff", "NodeNotEnabled", "CarriesLoad"})
 _CONTROL_PLANE_LABELS: Final = {"node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"}
 
 
-def check_installation(services: "Services") -> None:
+def check_installation(services: Services) -> None:
     """Raises Refusal unless this installation may fault nodes at all."""
     if len(services.cache.keys("Node")) == 1:
         raise Refusal(
@@ -39,7 +39,7 @@ def check_installation(services: "Services") -> None:
         )
 
 
-def check_consent(services: "Services", fault: NodeFault) -> None:
+def check_consent(services: Services, fault: NodeFault) -> None:
     """Raises Refusal unless the fault is allowed, with the nodes and pods that its status has so far."""
     cache = services.cache
     check_installation(services)
@@ -50,7 +50,7 @@ def check_consent(services: "Services", fault: NodeFault) -> None:
         _check_pod(pod, fault, cache)
 
 
-def _check_node(name: str, services: "Services") -> None:
+def _check_node(name: str, services: Services) -> None:
     """Raises Refusal for a control plane, for the operator's node, and for a node without consent."""
     labels = get_labels(services.cache.get("Node", "", name) or {})
     if _CONTROL_PLANE_LABELS & labels.keys():

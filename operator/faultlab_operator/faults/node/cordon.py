@@ -50,24 +50,24 @@ def has_own_cordon(node: Object) -> bool:
     )
 
 
-async def cordon(kube: "KubeClient", node: Object, fault_id: str) -> None:
+async def cordon(kube: KubeClient, node: Object, fault_id: str) -> None:
     """Cordons and marks the node, unless somebody else has cordoned it. Raises KubeError."""
     if not is_cordoned(node) or has_own_cordon(node):
         await _patch(kube, node, fault_id, {"unschedulable": True})
 
 
-async def lift(kube: "KubeClient", node: Object) -> None:
+async def lift(kube: KubeClient, node: Object) -> None:
     """Removes the mark from the node, and the cordon if that is the lab's. Raises KubeError."""
     await _patch(kube, node, None, {"unschedulable": None} if has_own_cordon(node) else {})
 
 
-async def _patch(kube: "KubeClient", node: Object, mark: str | None, spec: Object) -> None:
+async def _patch(kube: KubeClient, node: Object, mark: str | None, spec: Object) -> None:
     """Sets the mark and the spec's fields at once. Raises Conflict if the node has changed since."""
     metadata = {"resourceVersion": node["metadata"]["resourceVersion"], "annotations": {MARK: mark}}
     await kube.patch("Node", "", node["metadata"]["name"], {"metadata": metadata, "spec": spec})
 
 
-async def sweep(services: "Services") -> None:
+async def sweep(services: Services) -> None:
     """Keeps lifting the cordons of faults that were deleted or have ended, also under an earlier operator."""
     while True:
         wait_s = SWEEP_EVERY_S

@@ -53,7 +53,7 @@ async def choose_probes(node: HitNode, scope: Scope) -> None:
         )
 
 
-async def prove(agents: "Agents", fault: NodeFault, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, fault: NodeFault, scope: Scope, active: bool) -> Proof:
     """Proves that every node is cut off or, unless `active`, that it is back. Raises AgentError."""
     check = _check_cut if active else _check_return
     nodes = fault.status.nodes
@@ -69,7 +69,7 @@ async def prove(agents: "Agents", fault: NodeFault, scope: Scope, active: bool) 
     return Proof(True, said)
 
 
-async def _check_cut(agents: "Agents", fault: NodeFault, node: HitNode, _scope: Scope) -> str:
+async def _check_cut(agents: Agents, fault: NodeFault, node: HitNode, _scope: Scope) -> str:
     """Returns why the node does not count as cut off or powered off; empty if it does."""
     if answering := await _list_answering(node.probed, node.port):
         return f"node {node.name} still answers at {answering[0]}"
@@ -80,7 +80,7 @@ async def _check_cut(agents: "Agents", fault: NodeFault, node: HitNode, _scope: 
     return "" if state.applied else f"node {node.name}: {state.message}"
 
 
-async def _check_return(agents: "Agents", fault: NodeFault, node: HitNode, scope: Scope) -> str:
+async def _check_return(agents: Agents, fault: NodeFault, node: HitNode, scope: Scope) -> str:
     """Returns why the node does not count as back; empty if it does."""
     if await _fetch_state(agents, fault, node) is not None:
         return f"the agent of node {node.name} still has the fault"
@@ -100,7 +100,7 @@ async def _check_return(agents: "Agents", fault: NodeFault, node: HitNode, scope
     return ""
 
 
-async def measure(agents: "Agents", fault: NodeFault, scope: Scope) -> None:
+async def measure(agents: Agents, fault: NodeFault, scope: Scope) -> None:
     """Records when Kubernetes saw the nodes go, and whether a kubelet was let go too early.
 
     Raises AgentError.
@@ -129,7 +129,7 @@ def _note_readiness(fault: NodeFault, scope: Scope) -> None:
     fault.status.measured = "; ".join(lost)[:1024] or None
 
 
-async def _fetch_state(agents: "Agents", fault: NodeFault, node: HitNode) -> InjectionState | None:
+async def _fetch_state(agents: Agents, fault: NodeFault, node: HitNode) -> InjectionState | None:
     """Returns the fault's state on the node, or None if its agent does not have it.
 
     Notes a pause of the kubelet that has begun anew. Raises AgentError.

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 POLL_S: Final = 1.0
 
 
-async def check_pods(kube: "KubeClient", fault: NodeFault) -> None:
+async def check_pods(kube: KubeClient, fault: NodeFault) -> None:
     """Raises Refusal for a pod that `kubectl drain` would refuse to evict, unless the lab made it."""
     for pod in await _fetch_remaining_pods(kube, fault):
         if get_labels(pod).get(MANAGED_BY) == "faultlab":
@@ -63,7 +63,7 @@ async def step(fault: NodeFault, context: ApiPass) -> float | None:
     return max(0.0, min(POLL_S, (parse_time(status.heals_at) - context.clock.now()).total_seconds()))
 
 
-async def _fetch_nodes(kube: "KubeClient", fault: NodeFault) -> list[Object]:
+async def _fetch_nodes(kube: KubeClient, fault: NodeFault) -> list[Object]:
     """Returns the fault's nodes that still exist. The cache may lag behind somebody else's cordon."""
     nodes: list[Object] = []
     for name in fault.status.node_names:
@@ -71,7 +71,7 @@ async def _fetch_nodes(kube: "KubeClient", fault: NodeFault) -> list[Object]:
     return nodes
 
 
-async def _fetch_remaining_pods(kube: "KubeClient", fault: NodeFault) -> list[Object]:
+async def _fetch_remaining_pods(kube: KubeClient, fault: NodeFault) -> list[Object]:
     """Returns the fault's pods that still exist."""
     uids = {pod.uid for pod in fault.status.pods}
     pods: list[Object] = []

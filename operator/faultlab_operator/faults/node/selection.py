@@ -108,7 +108,7 @@ def _find_nodes_of(side: Side, scope: Scope, rng: random.Random) -> set[str]:
     return {scope.pods[name].node for name in members}
 
 
-async def find_pods(services: "Services", _agents: "Agents", fault: NodeFault, scope: Scope) -> None:
+async def find_pods(services: Services, _agents: Agents, fault: NodeFault, scope: Scope) -> None:
     """Adds the pods on the chosen nodes to the status, checks that all may be hit, and chooses the probes.
 
     The cache lacks other people's pods, so this asks the API server. It is repeated during the fault, because
@@ -146,7 +146,7 @@ async def find_pods(services: "Services", _agents: "Agents", fault: NodeFault, s
         await asyncio.gather(*(choose_probes(node, scope) for node in status.nodes))
 
 
-async def _list_pods(services: "Services", node: str) -> list[Object]:
+async def _list_pods(services: Services, node: str) -> list[Object]:
     """Returns the node's pods that have not ended, of all namespaces. Raises NotYet."""
     try:
         pods = await services.kube.list("Pod", fields=f"spec.nodeName={node}")

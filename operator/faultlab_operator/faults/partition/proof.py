@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
 
 
-async def prove(agents: "Agents", partition: NetworkPartition, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, partition: NetworkPartition, scope: Scope, active: bool) -> Proof:
     """Proves the partition or, unless `active`, its heal, by one round of probes among members and loads.
 
     A pod that is waiting to be restarted is probed only on the edges that the partition cuts. Raises
@@ -44,7 +44,7 @@ async def prove(agents: "Agents", partition: NetworkPartition, scope: Scope, act
 
 
 async def _prove_between_pods(
-    agents: "Agents", partition: NetworkPartition, scope: Scope, active: bool
+    agents: Agents, partition: NetworkPartition, scope: Scope, active: bool
 ) -> Proof:
     """Probes that only the cut edges drop datagrams or, if not `active`, that all edges deliver them.
 

@@ -139,7 +139,7 @@ async def _send_requests(fault: PodFault, context: ApiPass) -> None:
                 raise outcome
 
 
-async def _delete(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
+async def _delete(kube: KubeClient, clock: Clock, fault: PodFault, pod: OldPod) -> None:
     """Deletes the pod with the fault's grace period, and records the request's time in `removed_at`."""
     requested_at = format_time(clock.now())
     grace = fault.spec.grace_seconds
@@ -147,7 +147,7 @@ async def _delete(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod
     pod.removed_at = requested_at
 
 
-async def _evict(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
+async def _evict(kube: KubeClient, clock: Clock, fault: PodFault, pod: OldPod) -> None:
     """Asks to evict the pod, and records its removal or the first refusal by a disruption budget."""
     requested_at = format_time(clock.now())
     grace = fault.spec.grace_seconds
@@ -175,7 +175,7 @@ async def _evict_again(fault: PodFault, context: ApiPass) -> None:
                 refusing_budgets.add(pod.budget)
 
 
-async def _restart(kube: "KubeClient", namespace: str, workload: Workload, at: datetime) -> None:
+async def _restart(kube: KubeClient, namespace: str, workload: Workload, at: datetime) -> None:
     """Starts a rolling restart by annotating the pod template, unless one happened since the choice."""
     manifest = await kube.get(workload.kind, namespace, workload.name)
     if get_last_restart(manifest) != workload.last_restart:
@@ -255,7 +255,7 @@ async def _finish(fault: PodFault, context: ApiPass, now: datetime) -> None:
     await write.save("HealNotVerified", message, warning=True)
 
 
-async def find_successors(kube: "KubeClient", fault: PodFault, now: datetime) -> dict[str, Object | None]:
+async def find_successors(kube: KubeClient, fault: PodFault, now: datetime) -> dict[str, Object | None]:
     """Returns the successors and the remaining old pods by name, and None for each workload that lacks a pod.
 
     Raises KubeError.
@@ -271,7 +271,7 @@ async def find_successors(kube: "KubeClient", fault: PodFault, now: datetime) ->
     return found | {unready.workload: None for unready in lacking if unready.pod is None}
 
 
-async def _find_lacking(kube: "KubeClient", fault: PodFault) -> list[Unready]:
+async def _find_lacking(kube: KubeClient, fault: PodFault) -> list[Unready]:
     """Returns the successors that are not Ready, and the workloads that want more pods than they have."""
     lacking: list[Unready] = []
     for workload in fault.status.workloads:
@@ -281,7 +281,7 @@ async def _find_lacking(kube: "KubeClient", fault: PodFault) -> list[Unready]:
     return lacking
 
 
-async def _wants_more_pods(kube: "KubeClient", fault: PodFault, workload: Workload) -> bool:
+async def _wants_more_pods(kube: KubeClient, fault: PodFault, workload: Workload) -> bool:
     """Returns whether the workload still wants more pods than it has, since it may have been scaled down
     meanwhile. Returns True if it is not found, or is of a kind whose replicas are not read.
     """

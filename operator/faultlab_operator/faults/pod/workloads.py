@@ -31,7 +31,7 @@ _BUILT_IN: Final = {("batch/v1", "Job"), *(("apps/v1", kind) for kind in (*RESTA
 _KILL_ADVICE: Final = "write a ProcessFault with action: kill, which restarts its container"
 
 
-async def find_workloads(kube: "KubeClient", fault: PodFault) -> None:
+async def find_workloads(kube: KubeClient, fault: PodFault) -> None:
     """Writes the workloads and the pods to remove into the status. Raises Refusal and NotYet."""
     try:
         await _find_workloads(kube, fault)
@@ -39,7 +39,7 @@ async def find_workloads(kube: "KubeClient", fault: PodFault) -> None:
         raise NotYet("NoPod", f"the pods or their workloads cannot be read: {error}") from error
 
 
-async def _find_workloads(kube: "KubeClient", fault: PodFault) -> None:
+async def _find_workloads(kube: KubeClient, fault: PodFault) -> None:
     """Stores the targets' workloads and the pods to remove in the fault's status.
 
     Raises NotYet if a target is already being replaced, and Refusal if one must not be removed.
@@ -95,7 +95,7 @@ def _check_chosen_pods(fault: PodFault) -> None:
 class _ControllerCache:
     """Looks up the controllers of pods, and reads each from the API server only once."""
 
-    def __init__(self, kube: "KubeClient", namespace: str) -> None:
+    def __init__(self, kube: KubeClient, namespace: str) -> None:
         self._kube = kube
         self._namespace = namespace
         self._read: dict[str, Object] = {}

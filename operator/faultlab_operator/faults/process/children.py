@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
 
-async def choose_children(_services: "Services", agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
+async def choose_children(_services: Services, agents: Agents, fault: ProcessFault, scope: Scope) -> None:
     """Asks the agents for a worker process in each target, and writes these into the status.
 
     The choice is made once, so that no second process is killed after a restart of the operator or an agent.

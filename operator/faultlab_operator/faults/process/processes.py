@@ -66,7 +66,7 @@ def _is_kill_due(fault: ProcessFault, now: datetime) -> bool:
     return every is not None and (now - parse_time(last)).total_seconds() >= every.seconds
 
 
-def compute_end_shift_ms(services: "Services", fault: ProcessFault) -> float:
+def compute_end_shift_ms(services: Services, fault: ProcessFault) -> float:
     """Returns how far `waitForNextHolder` moves the end of a pause: by all of it while a lock has yet to be
     taken over.
 
@@ -84,11 +84,11 @@ def compute_end_shift_ms(services: "Services", fault: ProcessFault) -> float:
     return min(0, (parse_time(status.began_at) - parse_time(status.injected_at)).total_seconds() * 1000)
 
 
-def _awaits_next_holder(services: "Services", fault: ProcessFault) -> bool:
+def _awaits_next_holder(services: Services, fault: ProcessFault) -> bool:
     """Returns whether the paused members' system still expects a takeover; False if the system is gone."""
     try:
         system = find_scope(fault, services.cache).system
-    except (NotYet, Refusal):
+    except NotYet, Refusal:
         return False
     awaits = SYSTEMS[system.kind].topology.awaits_next_holder
     manifest = services.cache.get(*system)
@@ -183,7 +183,7 @@ def _delays_restart(fault: ProcessFault, now: datetime) -> bool:
     return (now - max(map(parse_time, times))).total_seconds() < after.seconds
 
 
-async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, fault: ProcessFault, scope: Scope, active: bool) -> Proof:
     """Verifies the fault, or its heal if `active` is False, from the process states that the kernel reports.
     Raises AgentError.
 

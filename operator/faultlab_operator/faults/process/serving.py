@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
 
 
-async def check_still_serving(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
+async def check_still_serving(agents: Agents, fault: ProcessFault, scope: Scope) -> None:
     """Sets `status.still_serving` if a target responds without the container that the lab chose.
 
     Does nothing once that is set. Raises AgentError, also if the response came as the fault ended and so
@@ -35,7 +35,7 @@ async def check_still_serving(agents: "Agents", fault: ProcessFault, scope: Scop
     status.still_serving = serving
 
 
-async def recheck_still_serving(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
+async def recheck_still_serving(agents: Agents, fault: ProcessFault, scope: Scope) -> None:
     """Repeats `check_still_serving` while the fault has enough time left. Raises AgentError."""
     if can_recheck(fault) and not fault.status.children:
         await check_still_serving(agents, fault, scope)

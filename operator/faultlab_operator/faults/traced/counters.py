@@ -92,13 +92,13 @@ def group_targets_by_node(
     return refs_by_node
 
 
-async def measure(agents: "Agents", fault: CountedFault, scope: Scope) -> None:
+async def measure(agents: Agents, fault: CountedFault, scope: Scope) -> None:
     """Collects the tracers' counters into the status, and rechecks whether another container serves."""
     await _collect(agents, fault, scope)
     await recheck_serving(agents, fault, scope)
 
 
-async def prove(agents: "Agents", fault: CountedFault, scope: Scope, active: bool) -> Proof:
+async def prove(agents: Agents, fault: CountedFault, scope: Scope, active: bool) -> Proof:
     """Collects the tracers' counters into the status, and proves the effect by what happened to the members,
     or the heal by the end of their tracers. The effect's proof fails if another container still serves.
     """
@@ -119,7 +119,7 @@ async def prove(agents: "Agents", fault: CountedFault, scope: Scope, active: boo
 
 
 async def _collect(
-    agents: "Agents", fault: CountedFault, scope: Scope
+    agents: Agents, fault: CountedFault, scope: Scope
 ) -> tuple[list[InjectionState], list[InjectionState]]:
     """Fetches the tracers' counters from the agents into the status, and updates `measured`.
 

@@ -25,7 +25,7 @@ _MAX_WAIT_MS: Final = 1200
 
 
 async def find_serving(
-    agents: "Agents", fault: FaultResource, scope: Scope, *, successor_may_run: bool = False
+    agents: Agents, fault: FaultResource, scope: Scope, *, successor_may_run: bool = False
 ) -> StillServing | None:
     """Probes the targets' ports, and returns the first target that responds without the container that the
     lab chose, or None. Raises AgentError.
@@ -54,7 +54,7 @@ def can_recheck(fault: FaultResource) -> bool:
     return parse_time(status.heals_at) - datetime.now(UTC) > timedelta(milliseconds=2 * _MAX_WAIT_MS)
 
 
-async def withdraw_if_missed(agents: "Agents", fault: FaultResource, scope: Scope, proof: Proof) -> Proof:
+async def withdraw_if_missed(agents: Agents, fault: FaultResource, scope: Scope, proof: Proof) -> Proof:
     """Returns `proof`, or a failed proof if another container still serves.
 
     It is for active faults that leave their container running.
@@ -67,7 +67,7 @@ async def withdraw_if_missed(agents: "Agents", fault: FaultResource, scope: Scop
     return proof._replace(holds=False, said=fault.refutation) if fault.refutation else proof
 
 
-async def recheck_serving(agents: "Agents", fault: FaultResource, scope: Scope) -> None:
+async def recheck_serving(agents: Agents, fault: FaultResource, scope: Scope) -> None:
     """Checks again whether another container serves, for faults that leave theirs running.
 
     Raises AgentError.
@@ -76,14 +76,14 @@ async def recheck_serving(agents: "Agents", fault: FaultResource, scope: Scope) 
         await _record_serving(agents, fault, scope)
 
 
-async def _record_serving(agents: "Agents", fault: FaultResource, scope: Scope) -> None:
+async def _record_serving(agents: Agents, fault: FaultResource, scope: Scope) -> None:
     """Sets `status.still_serving` if another container answers on a target's port; keeps a past finding."""
     assert isinstance(fault.status, ContainerStatus)
     fault.status.still_serving = fault.status.still_serving or await find_serving(agents, fault, scope)
 
 
 async def _check_target(
-    agents: "Agents", target: TargetContainer, pod: PodLocation, wait_ms: int, successor_may_run: bool
+    agents: Agents, target: TargetContainer, pod: PodLocation, wait_ms: int, successor_may_run: bool
 ) -> StillServing | None:
     """Returns evidence that another container answers on the target's main port, or None if none does."""
     others = dict(pod.other_containers[:MAX_CONTAINERS])

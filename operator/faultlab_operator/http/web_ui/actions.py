@@ -6,7 +6,7 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from itertools import takewhile
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 import yaml
@@ -47,7 +47,6 @@ READ: Final = Action("read", "Read", "key")
 WRITE: Final = Action("write", "Write", "key")
 
 Manifest = dict[str, Any]
-T = TypeVar("T")
 
 
 class Actions:
@@ -331,7 +330,7 @@ class Actions:
         return requested or str(allowed[0])
 
 
-async def _write_or_raise_http(write: Callable[[], Awaitable[T]]) -> T:
+async def _write_or_raise_http[T](write: Callable[[], Awaitable[T]]) -> T:
     """Runs a write and returns its result, retrying briefly while this process is not the leader.
 
     Turns a conflict into HTTP 409, a refusal or a missing object into 422, and other API errors into 503.
@@ -346,7 +345,7 @@ async def _write_or_raise_http(write: Callable[[], Awaitable[T]]) -> T:
         raise web.HTTPServiceUnavailable(text=f"{error}; try again\n") from error
 
 
-async def _retry_until_leader(write: Callable[[], Awaitable[T]]) -> T:
+async def _retry_until_leader[T](write: Callable[[], Awaitable[T]]) -> T:
     """Runs a write, retrying while the operator is not the leader. Raises LeadershipLost after 5 s.
 
     On a busy machine the operator may lose its lock and regain it within a second or two. A write that it

@@ -2,7 +2,7 @@
 
 import logging
 from collections.abc import Callable, Hashable, Iterator
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from pydantic import ValidationError
 
@@ -66,8 +66,7 @@ RECENT_MS: Final = 10 * 60 * 1000
 """How long an ended fault or run stays in the lab's snapshot."""
 _NO_SCENARIO: Final = MaskedScenario()
 
-LabDocument: TypeAlias = System | Load | Fault | Run | Spread | Holds
-T = TypeVar("T")
+type LabDocument = System | Load | Fault | Run | Spread | Holds
 
 
 class LabSnapshots:
@@ -255,7 +254,7 @@ class LabSnapshots:
         """Returns this uid's masked Scenario, or None if it is not ready or nothing masks Scenarios."""
         return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)
 
-    def _get_cached(self, cache_key: Hashable, version: object, make: Callable[..., T], *args: Any) -> T:
+    def _get_cached[T](self, cache_key: Hashable, version: object, make: Callable[..., T], *args: Any) -> T:
         """Returns `make(*args)`, cached under `cache_key` until `version` changes; never reused if it is
         None. Marks the entry as used, so that `take` keeps it.
         """

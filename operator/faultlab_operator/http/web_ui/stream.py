@@ -69,7 +69,7 @@ class LabStream:
             with self._watcher.track_viewer():
                 await response.prepare(request)
                 await self._write_events(request, response, int(back) * 1000)
-        except (ConnectionError, TimeoutError):
+        except ConnectionError, TimeoutError:
             if request.transport is not None:
                 request.transport.abort()
         finally:

@@ -46,7 +46,7 @@ class CheckContext:
         self.orders = EventOrders([system.run for system in measured.systems])
 
     @cached_property
-    def before_gaps(self) -> "CheckContext":
+    def before_gaps(self) -> CheckContext:
         """A copy whose run, durability and systems have only the operations up to the first gap."""
         run = self.measured.run.cut_at_gaps()
         cut = copy.copy(self)

@@ -48,15 +48,15 @@ class Period(NamedTuple):
     """The start of each window, until its fault was confirmed. Requests served in it are not counted."""
 
     @classmethod
-    def between(cls, start_ns: int, end_ns: int) -> "Period":
+    def between(cls, start_ns: int, end_ns: int) -> Period:
         """Returns a period of one window, which is cut off at its end."""
         return cls((Window(start_ns, end_ns),), end_ns)
 
-    def restrict_to(self, window: Window) -> "Period":
+    def restrict_to(self, window: Window) -> Period:
         """Returns a period of this window alone, with the same cutoff."""
         return self._replace(windows=(window,))
 
-    def split(self) -> list["Period"]:
+    def split(self) -> list[Period]:
         """Returns a period for each of several windows. A period of one window has no such parts."""
         return [self.restrict_to(window) for window in self.windows] if len(self.windows) > 1 else []
 

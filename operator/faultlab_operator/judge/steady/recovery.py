@@ -57,7 +57,7 @@ class Baseline(NamedTuple):
     """Whether requests to a route that got none before the fault never count as slow."""
 
     @classmethod
-    def from_tally(cls, before: Tally, *, constant_load: bool, percentile: int = 95) -> "Baseline":
+    def from_tally(cls, before: Tally, *, constant_load: bool, percentile: int = 95) -> Baseline:
         """Derives the usual error rate and throughput, and the limit for slow requests, from a tally."""
         usual_ns = before.prompt_percentile_ns(percentile) or 0
         return cls(

@@ -49,11 +49,11 @@ class SteadyState:
         self._tallies: dict[str, Tally] = {}
         self._by_endpoint = {self.requests.endpoint: self}
 
-    def reclassify(self, requests: RequestClassifier) -> "SteadyState":
+    def reclassify(self, requests: RequestClassifier) -> SteadyState:
         """Returns the state of the same run under another classification of its requests."""
         return SteadyState(self._measured, requests)
 
-    def select_endpoint(self, endpoint: str | None) -> "SteadyState":
+    def select_endpoint(self, endpoint: str | None) -> SteadyState:
         """Returns the state of one endpoint, or of all requests for None.
 
         Raises Unmeasurable if the endpoint got no request, as after a typo.

@@ -59,7 +59,7 @@ class _Route:
     """The failures since the route's last success, not counting those during a fault."""
     unexcused: int = 0
     """The number of those failures that came after the grace period of a recovery."""
-    recent_starts: "array[int]" = field(default_factory=lambda: array("q"))
+    recent_starts: array[int] = field(default_factory=lambda: array("q"))
     """The start times of the failures since the latest heal."""
     last: JudgedRequest | None = None
 

@@ -61,7 +61,7 @@ class EndpointUsage:
         self.served.append(served)
         self.has_status.append(has_status)
 
-    def select_user(self, user: User) -> "EndpointUsage":
+    def select_user(self, user: User) -> EndpointUsage:
         """Returns a copy that has only the requests that this user of the load sent to the endpoint."""
         user_usage = EndpointUsage()
         for index in self.indexes[user]:

@@ -51,7 +51,7 @@ def add_facts(event: RunEvent) -> RunEvent:
         return event
     try:
         return replace(event, facts=_parse(event.type, event.detail, event.message))
-    except (ValueError, RecursionError, msgspec.DecodeError):
+    except ValueError, RecursionError, msgspec.DecodeError:
         # Somebody's own system may use the same type for an event of another form.
         return event
 
@@ -153,7 +153,7 @@ def _parse_notice(event_type: str, detail: str | None, message: str) -> sharding
         "node": node[0] if node else None,
     }
     if event_type in sharding.MoveNotice.EVENTS:
-        return sharding.MoveNotice(detail or "move", **named | {"node": None})
+        return sharding.MoveNotice(detail or "move", description=description, shard=named["shard"])
     if event_type in sharding.HotSpotNotice.EVENTS:
         return sharding.HotSpotNotice(detail or "", **named)
     return sharding.MitigationNotice(detail, **named)

@@ -124,7 +124,7 @@ class DiagnosticsCollector:
         try:
             async with asyncio.timeout(FINISH_TIMEOUT_S):
                 await self._find_pods()
-        except (KubeError, TimeoutError):
+        except KubeError, TimeoutError:
             return "unavailable"
         owns_all = len(self._pods) < MAX_PODS and all(self._pods[uid].is_owned for uid in self._responders)
         return None if owns_all and self._scope.owns_load_route() else "noConsent"

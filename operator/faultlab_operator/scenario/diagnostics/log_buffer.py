@@ -51,7 +51,7 @@ def parse_timestamp(line: bytes) -> int | None:
     """Returns the wall time in nanoseconds, or None for a line without one, such as a kubelet's error."""
     try:
         return parse_wall_ns(line[:40].partition(b" ")[0].decode())
-    except (ValueError, msgspec.ValidationError):
+    except ValueError, msgspec.ValidationError:
         return None
 
 

@@ -37,8 +37,8 @@ class ReaderContext:
     since_ns: int
     is_permitted: Callable[[TrackedPod], bool]
     buffer: LogBuffer = field(default_factory=LogBuffer)
-    streaming: set["LogReader"] = field(default_factory=set)
-    flooding: set["LogReader"] = field(default_factory=set)
+    streaming: set[LogReader] = field(default_factory=set)
+    flooding: set[LogReader] = field(default_factory=set)
 
 
 class LogReader:

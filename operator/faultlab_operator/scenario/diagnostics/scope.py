@@ -103,7 +103,7 @@ class DiagnosticsScope:
                 return reference.get("uid") == scenario.uid
             try:
                 child = await self._services.kube.get(reference["kind"], self._namespace, reference["name"])
-            except (NotFound, Refused):
+            except NotFound, Refused:
                 return False
             if child["metadata"]["uid"] != reference["uid"]:
                 return False

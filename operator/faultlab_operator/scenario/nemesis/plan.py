@@ -54,7 +54,7 @@ class DrawnFault:
     """The seed from which the fault's targets and parameters are drawn."""
     step: int = 0
     """Which of the shape's steps it is."""
-    follows: "DrawnFault | None" = None
+    follows: DrawnFault | None = None
     """The fault before it, if this one does not wait for the system to recover from that."""
     spares_a_member: bool = False
     """Whether the next fault overlaps with this one, and needs a member that this one does not hit."""

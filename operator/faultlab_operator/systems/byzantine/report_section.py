@@ -1,7 +1,7 @@
 """Checks agreement, and reports which values each member accepted and decided. Pure."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from faultlab.contract.byzantine import max_faulty, safe_quorum
 from faultlab.contract.facts import Facts, with_facts
@@ -12,8 +12,7 @@ from faultlab.text import format_count, join_names
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 
-_Facts = TypeVar("_Facts", bound=Facts)
-_Decided: TypeAlias = tuple[RunEvent, Decision]
+type _Decided = tuple[RunEvent, Decision]
 
 
 class _Faction(NamedTuple):
@@ -33,11 +32,11 @@ class _Faction(NamedTuple):
         return self.decisions[0][1].signers
 
 
-def _group_by_member(
-    events: Sequence[RunEvent], kind: type[_Facts]
-) -> dict[str, list[tuple[RunEvent, _Facts]]]:
+def _group_by_member[FactsT: Facts](
+    events: Sequence[RunEvent], kind: type[FactsT]
+) -> dict[str, list[tuple[RunEvent, FactsT]]]:
     """Returns the events that carry facts of this kind, with those facts, by member in order of name."""
-    grouped: dict[str, list[tuple[RunEvent, _Facts]]] = {}
+    grouped: dict[str, list[tuple[RunEvent, FactsT]]] = {}
     for event, facts in with_facts(events, kind):
         grouped.setdefault(str(event.subject), []).append((event, facts))
     return dict(sorted(grouped.items()))

@@ -58,7 +58,7 @@ class ExternalStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
 
 def _create_postgres_client(
     spec: ExistingSystemSpec, login: Login | None, trust: tls.TlsTrust | None
-) -> "PostgresClient":
+) -> PostgresClient:
     """Imports psycopg on first use, and returns a client for the spec's port and database."""
     # Imported late: psycopg takes 10 MB, and most operators never see a PostgreSQL.
     from faultlab_operator.systems.existing.postgres import PostgresClient

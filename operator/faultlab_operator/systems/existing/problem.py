@@ -1,23 +1,23 @@
 """The error for an external system that the lab cannot work with."""
 
-from typing import Final, Literal, TypeAlias, get_args
+from typing import Final, Literal, get_args
 
 from faultlab_operator.errors import Blocked, MemberUnreachable
 
 NO_SERVICE: Final = "NoService"
 NO_ENDPOINTS: Final = "NoEndpoints"
 
-_NeedsAChange: TypeAlias = Literal[
+_NeedsAChange = Literal[
     "TooManyMembers", "HostNetwork", "OwnSystem", "LongName", "MovingLabel", "NamespaceNotEnabled",
     "ExternalService", "NoSuchPort", "NoCA", "TLS", "SecretNotEnabled",
 ]  # fmt: skip
-_MayBeCreated: TypeAlias = Literal["NothingSelected", "NoService", "NoSecret", "NoSecretKey", "UnknownLeader"]
-_MayBeSetUp: TypeAlias = Literal[
+_MayBeCreated = Literal["NothingSelected", "NoService", "NoSecret", "NoSecretKey", "UnknownLeader"]
+_MayBeSetUp = Literal[
     "NotSpoken", "WrongMode", "NoTLS", "CertificateName", "CertificateUntrusted", "ClientCertificate",
     "PasswordMissing", "PasswordWrong", "ProtectedMode", "NotPermitted", "NoUser", "NoDatabase",
 ]  # fmt: skip
-_MayTakeAnyTime: TypeAlias = Literal["NoAnswer", "NoEndpoints", "MembersTerminating"]
-Reason: TypeAlias = _NeedsAChange | _MayBeCreated | _MayBeSetUp | _MayTakeAnyTime
+_MayTakeAnyTime = Literal["NoAnswer", "NoEndpoints", "MembersTerminating"]
+Reason = _NeedsAChange | _MayBeCreated | _MayBeSetUp | _MayTakeAnyTime
 """Why a system is unsuitable. Each reason is in one group, which decides how long a run waits."""
 
 PATIENCE_S_BY_REASON: Final[dict[str, float]] = {

@@ -82,7 +82,7 @@ async def _exchange_greeting(address: str, port: int, greeting: bytes) -> bytes:
         async with asyncio.timeout(PROBE_TIMEOUT_S):
             writer.write(greeting)
             return await reader.read(5)
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return b""
     finally:
         writer.close()
@@ -97,7 +97,7 @@ async def _detect_http_server(
         timeout = aiohttp.ClientTimeout(total=PROBE_TIMEOUT_S)
         async with http.get(url, allow_redirects=False, timeout=timeout) as response:
             body = await read_limited(response, 1024)
-    except (aiohttp.ClientError, OSError, TimeoutError):
+    except aiohttp.ClientError, OSError, TimeoutError:
         return None
     if b"etcdserver" in body:
         return "etcd"
@@ -117,6 +117,6 @@ async def answers_as_tls(address: str, port: int) -> bool:
     except ssl.SSLError as error:
         # A server that demands a client certificate fails the handshake with an alert, which is TLS too.
         return "ALERT" in (error.reason or "")
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return False
     return True

@@ -48,7 +48,7 @@ MUTUAL_EXCLUSION: Final = "mutualExclusion"
 STALE_WRITES_REFUSED: Final = "staleWritesRefused"
 
 
-def _create_reconciler(services: "Services") -> SystemReconciler:
+def _create_reconciler(services: Services) -> SystemReconciler:
     """Imports and returns the reconciler of LockComparisons."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.locks.reconciler import LockComparisonReconciler
@@ -74,7 +74,7 @@ def _list_history_writers(manifest: Mapping[str, Any]) -> tuple[str, ...]:
     return tuple(pods)
 
 
-async def _fetch_programs(services: "Services", manifest: Mapping[str, Any]) -> set[str]:
+async def _fetch_programs(services: Services, manifest: Mapping[str, Any]) -> set[str]:
     """Returns the programs and versions of the lock servers that answer, such as `redis 7.2.11`."""
     from faultlab_operator.systems.locks.servers import fetch_server_programs
 

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from enum import IntEnum
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
@@ -34,7 +34,7 @@ class Incident(NamedTuple):
     text: str
 
 
-Evidence: TypeAlias = Mapping[TwoHolders | LateWrite, GuardEvidence]
+type Evidence = Mapping[TwoHolders | LateWrite, GuardEvidence]
 
 
 def index_evidence(events: Sequence[RunEvent]) -> Evidence:

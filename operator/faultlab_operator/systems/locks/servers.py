@@ -20,7 +20,7 @@ TIMEOUT_S: Final = 2.0
 
 
 async def fetch_server_programs(
-    services: "Services", namespace: str, comparison: str, backends: list[Backend]
+    services: Services, namespace: str, comparison: str, backends: list[Backend]
 ) -> set[str]:
     """Returns entries such as `redis 7.2.11`, for the servers that answer."""
     raft = services.members.get_views(Key("RaftCluster", namespace, f"{comparison}-raft"))
@@ -38,7 +38,7 @@ async def fetch_server_programs(
     return {*raft_programs, *filter(None, other_programs)}
 
 
-async def _fetch_program(services: "Services", namespace: str, name: str, backend: Backend) -> str | None:
+async def _fetch_program(services: Services, namespace: str, name: str, backend: Backend) -> str | None:
     """Returns the program and version of an etcd or Redis pod, or None if it does not answer in time."""
     pod = services.cache.get("Pod", namespace, name) or {}
     address = get_status(pod).get("podIP")
@@ -51,6 +51,6 @@ async def _fetch_program(services: "Services", namespace: str, name: str, backen
                 status = await EtcdClient(services.http, port, None).fetch_status(name, address)
             else:
                 status = await redis.fetch_status(name, address, port, None)
-    except (OSError, Unsuitable, aiohttp.ClientError):
+    except OSError, Unsuitable, aiohttp.ClientError:
         return None
     return f"{status.program} {status.version}"

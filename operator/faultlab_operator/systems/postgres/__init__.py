@@ -35,7 +35,7 @@ DRAWING: Final = Drawing(
 )
 
 
-def _create_reconciler(services: "Services") -> SystemReconciler:
+def _create_reconciler(services: Services) -> SystemReconciler:
     """Imports and returns the reconciler of ReplicatedStores."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.postgres.reconciler import ReplicatedStoreReconciler

@@ -1,6 +1,6 @@
 """Sends commands to members: POSTs to the admin port, authenticated with the cluster's key."""
 
-from typing import Final, TypeVar
+from typing import Final
 
 import aiohttp
 import msgspec
@@ -18,8 +18,6 @@ from faultlab_operator.errors import MemberRefused, MemberUnreachable
 MAX_TIMEOUT_S: Final = 10.0
 """The limit for a command's timeout, however long the election timeout is."""
 _MIN_ERROR_STATUS: Final = 300
-
-ReplyT = TypeVar("ReplyT")
 
 
 def compute_command_timeout_s(election_timeout_s: float) -> float:
@@ -56,7 +54,7 @@ async def transfer_leadership(
     return (await post_command(http, url, token, TransferRequest(to), TransferReply, timeout_s)).leader
 
 
-async def post_command(
+async def post_command[ReplyT](
     http: aiohttp.ClientSession,
     url: str,
     token: str,

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
 
-def _create_reconciler(services: "Services") -> SystemReconciler:
+def _create_reconciler(services: Services) -> SystemReconciler:
     """Imports and returns the reconciler of ShardedStores."""
     # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.sharding.reconciler import ShardedStoreReconciler

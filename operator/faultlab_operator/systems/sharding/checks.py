@@ -39,7 +39,7 @@ class _HandoverReport(NamedTuple):
         """Whether the group took the ranges, as opposed to giving them away."""
         return self.event.type == "Took"
 
-    def is_surely_before(self, other: "_HandoverReport") -> bool:
+    def is_surely_before(self, other: _HandoverReport) -> bool:
         """Returns whether the other handover certainly happened after this one was reported.
 
         A handover may predate its reporter's leadership, unless the reporter is the group's first leader.

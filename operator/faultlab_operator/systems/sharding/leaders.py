@@ -26,7 +26,7 @@ class WriteTimes:
 
     first_start: int
     last_start: int
-    acknowledged: "array[int]" = field(default_factory=lambda: array("q"))
+    acknowledged: array[int] = field(default_factory=lambda: array("q"))
 
 
 class ShardHistory:

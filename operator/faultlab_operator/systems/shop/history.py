@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator
 from functools import cached_property
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -17,11 +17,10 @@ from faultlab_operator.systems.replicas import is_expected
 from faultlab_operator.systems.shop.plan import flatten_settings
 from faultlab_operator.systems.shop.resource import OrderProcessingSpec
 
-FactsT = TypeVar("FactsT", bound=Facts)
 RULES: Final = {**BOOKS, **READ_MODELS}
 
 
-class MemberReport(NamedTuple, Generic[FactsT]):
+class MemberReport[FactsT: Facts](NamedTuple):
     """A member's event with its facts."""
 
     time_ns: int
@@ -155,7 +154,7 @@ class ShopRun:
         """Converts a time in the books, in microseconds since the epoch, to the history's clock."""
         return wall_us * 1000 - self._epoch_ns
 
-    def list_reports(self, event_type: str, kind: type[FactsT]) -> list[MemberReport[FactsT]]:
+    def list_reports[FactsT: Facts](self, event_type: str, kind: type[FactsT]) -> list[MemberReport[FactsT]]:
         """Returns the members' events of one type, with their facts, in order of time."""
         matching = [
             MemberReport(event.time_ns, str(event.subject), event.incarnation, facts)

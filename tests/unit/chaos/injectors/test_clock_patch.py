@@ -106,7 +106,7 @@ def readings(code: bytes, seed: int) -> list[tuple[object, ...]]:
     failing = None
 
     @clock_gettime_type
-    def true_clock(clock: int, timespec: "ctypes._Pointer[ctypes.c_long]") -> int:
+    def true_clock(clock: int, timespec: ctypes._Pointer[ctypes.c_long]) -> int:
         timespec[0], timespec[1] = divmod(now + (clock - 1) * 1_234_567_891, 10**9)
         return -22 if clock == failing else 0
 

@@ -53,12 +53,12 @@ class Created:
     def traced(self) -> bool:
         return read_status(self.pid)["TracerPid"] != "0"
 
-    def start(self) -> "Created":
+    def start(self) -> Created:
         self.runtime.stdin.write(b"\n")
         wait_until(lambda: not awaits_exec(self.pid), "got through the runtime's start")
         return self
 
-    def start_paused(self) -> "Created":
+    def start_paused(self) -> Created:
         wait_until(lambda: self.traced, "noticed by the agent")
         self.start()
         wait_until(lambda: read_process_state(self.pid) == "t", "paused")

@@ -64,7 +64,7 @@ def code(*instructions: int) -> bytes:
     return struct.pack(f"<{len(instructions)}I", *instructions)
 
 
-def dying_tracer(program: Program, steps: int, task: str) -> "subprocess.Popen[bytes]":
+def dying_tracer(program: Program, steps: int, task: str) -> subprocess.Popen[bytes]:
     """Starts a tracer that will die, and returns once it has attached."""
     arguments = (Path(vdso.__file__).parents[2], program.pid, steps, task)
     tracer = subprocess.Popen(

@@ -50,7 +50,6 @@ class FakeMachine(Machine):
     def __init__(self, **changed: Any) -> None:
         self.name = "Linux"
         self.root = False
-        self.version = (3, 11, 9)
         self.files: Mapping[str, str] = {
             "/etc/os-release": UBUNTU,
             "/proc/meminfo": "MemAvailable: 8388608 kB",
@@ -79,9 +78,6 @@ class FakeMachine(Machine):
 
     def find_unbuilt(self, modules: Sequence[str]) -> str | None:
         return self.unbuilt if self.unbuilt in modules else None
-
-    def get_python_version(self) -> tuple[int, int, int]:
-        return self.version
 
     def is_root(self) -> bool:
         return self.root
@@ -299,13 +295,6 @@ def test_elsewhere_than_on_linux_it_points_to_kind(name: str, shown: str) -> Non
     text = rendered(run_checks(machine))
     assert "needs Linux" in text
     assert "make kind-up" in text
-
-
-@pytest.mark.parametrize(
-    ("version", "status"), [((3, 10, 1), "missing"), ((3, 15, 0), "ok"), ((3, 16, 0), "limited")]
-)
-def test_python_versions(version: tuple[int, int, int], status: str) -> None:
-    assert found(FakeMachine(version=version))["Python"].status == status
 
 
 @pytest.mark.parametrize(("version", "status"), [("v1.26.9", "limited"), ("v1.27.0", "ok"), ("v2.0.0", "ok")])

@@ -1,7 +1,5 @@
 """`faultlab get` and `delete` against a server that answers from a table."""
 
-from __future__ import annotations
-
 import io
 import json
 from pathlib import Path

@@ -47,7 +47,7 @@ def test_each_vector_follows_from_the_drawn_messages(network: str, receipts: int
     for event in diagram.events:
         vector = vectors[event.member]
         if event.cause is not None:
-            vector[:] = map(max, vector, json.loads(diagram.events[event.cause].stamp))
+            vector[:] = map(max, vector, json.loads(diagram.events[event.cause].stamp), strict=False)
         vector[diagram.members.index(event.member)] += 1
         assert json.loads(event.stamp) == vector
     assert sum(event.cause is not None for event in diagram.events) == receipts

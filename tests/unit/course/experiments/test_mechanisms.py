@@ -1,7 +1,7 @@
 """The state in a simulated run's steps is true of that run, and explains its outcome."""
 
 from collections.abc import Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import pytest
@@ -15,8 +15,6 @@ from faultlab_course.run import Run, Step, Value
 
 pytestmark = pytest.mark.slow
 
-PanelT = TypeVar("PanelT", bound=Panel)
-
 
 def run_of(name: str, **settings: Value) -> Run:
     lesson = catalogue.load(name)
@@ -28,7 +26,7 @@ def step_with(run: Run, words: str) -> Step:
     return [step for step in run.steps if words in step.text][-1]
 
 
-def panel(step: Step, kind: type[PanelT]) -> PanelT:
+def panel[PanelT: Panel](step: Step, kind: type[PanelT]) -> PanelT:
     return next(candidate for candidate in step.state if isinstance(candidate, kind))
 
 

@@ -157,7 +157,7 @@ def test_no_offset_for_a_commit_of_zero_is_a_warning(listed, warnings):
 def test_an_old_offset_during_the_load_and_zero_for_none_are_remarks(early, remarks):
     found = offsets.judge(written("kafka", 1, commit(1, 3), commit(3, 5), early, listing(FINAL, 5)))
     assert found.result == "pass"
-    assert all(map(str.startswith, found.remarks, remarks))
+    assert all(map(str.startswith, found.remarks, remarks, strict=False))
     assert len(found.remarks) == len(remarks)
 
 

@@ -6,7 +6,6 @@ The checks use only what the page shows, so they do not depend on how the engine
 from collections.abc import Iterator
 from functools import cache
 from itertools import combinations, pairwise
-from typing import TypeVar
 
 import pytest
 
@@ -21,8 +20,6 @@ from tests.support.sentences import assert_mentions
 from tests.unit.course.sandbox.playing import broken, played, story
 
 pytestmark = pytest.mark.slow
-
-PanelT = TypeVar("PanelT", bound=Panel)
 
 
 def for_each_solution(*systems: str) -> pytest.MarkDecorator:
@@ -47,7 +44,7 @@ def solve(challenge: Challenge, safe: bool) -> list[View]:
     return list_views(challenge.system, challenge.name, challenge.solution_actions, safe)
 
 
-def panels(view: View, kind: type[PanelT]) -> Iterator[PanelT]:
+def panels[PanelT: Panel](view: View, kind: type[PanelT]) -> Iterator[PanelT]:
     return (panel for panel in view.state if isinstance(panel, kind))
 
 

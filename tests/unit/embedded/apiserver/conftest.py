@@ -1,8 +1,6 @@
 """One API server on loopback with TLS for each test, over a registry in memory and a node that only
 pretends."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence

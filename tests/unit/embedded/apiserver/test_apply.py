@@ -1,7 +1,5 @@
 """Server-side apply: who owns what, what goes when it is left out, who is in conflict with whom."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

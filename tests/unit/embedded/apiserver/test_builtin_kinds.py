@@ -1,7 +1,5 @@
 """Built-in kinds: what is filled in, what is refused, what may not change."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

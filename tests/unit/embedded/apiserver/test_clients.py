@@ -1,7 +1,5 @@
 """kopf and both halves of the Kubernetes client against the API server, unchanged."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

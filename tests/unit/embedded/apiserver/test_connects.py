@@ -1,7 +1,5 @@
 """exec, attach and port-forward over both of Kubernetes' protocols, with a program and a pod that pretend."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A program in a pod on a terminal of this machine, as a command line of our own puts it there."""
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os

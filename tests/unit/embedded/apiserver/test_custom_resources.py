@@ -1,7 +1,5 @@
 """Custom resources: what a schema lets in, fills in and drops, and what CEL rules say."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """CRDs: schemas and rules that are refused with the CRD, and rules that are asked of its objects."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

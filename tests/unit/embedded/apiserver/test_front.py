@@ -1,7 +1,5 @@
 """The world's pages: they lead to the front, and to no other pod."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any
 

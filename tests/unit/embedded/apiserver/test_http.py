@@ -1,7 +1,5 @@
 """The HTTP face: who gets in, what there is, how things fail; objects and their subresources."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """kubectl, the program itself, against the API server."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

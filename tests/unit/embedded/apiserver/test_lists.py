@@ -1,7 +1,5 @@
 """Lists over HTTP: pages, selectors, tables, metadata alone."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

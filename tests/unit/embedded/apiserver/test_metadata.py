@@ -1,7 +1,5 @@
 """Metadata: owners, finalizers, deletion, and what is reported about them."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """JSON, merge and strategic merge patches, over HTTP."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

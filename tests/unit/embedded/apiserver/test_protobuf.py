@@ -1,7 +1,5 @@
 """Objects as protobuf, written by hand: kubectl itself is asked in `test_kubectl` and in the parity suite."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

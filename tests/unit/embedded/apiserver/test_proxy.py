@@ -1,7 +1,5 @@
 """What goes through the API server to pods and services."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

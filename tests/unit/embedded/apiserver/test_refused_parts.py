@@ -1,7 +1,5 @@
 """The smaller parts of built-in kinds that cannot work are refused, in Kubernetes' words."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The registry: what a write does, what it refuses, and how objects go."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Selectors: what they pick, and what is said about those that cannot be read."""
 
-from __future__ import annotations
-
 import pytest
 
 from faultlab_embedded.store.errors import BadRequest

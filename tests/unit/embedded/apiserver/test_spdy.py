@@ -1,7 +1,5 @@
 """SPDY/3.1 as Kubernetes' clients speak it."""
 
-from __future__ import annotations
-
 import struct
 import zlib
 

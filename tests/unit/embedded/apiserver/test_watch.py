@@ -1,7 +1,5 @@
 """Watches over HTTP: resuming, bookmarks, selections, and how they end."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A registry with all controllers, and a node that only pretends: pods run and are ready at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Controllers take what their selector matches and nobody has, and let go of what it no longer matches."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which addresses are the endpoints of a Service."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

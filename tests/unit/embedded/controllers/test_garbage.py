@@ -1,7 +1,5 @@
 """Owners and what they own."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

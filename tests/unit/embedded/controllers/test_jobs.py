@@ -1,7 +1,5 @@
 """Jobs: suspension, failure policies, and which pods count as failed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Claims that are being deleted stay while a pod on a node uses them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 CLAIMS = "persistentvolumeclaims"

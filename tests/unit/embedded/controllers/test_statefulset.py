@@ -1,7 +1,5 @@
 """StatefulSets: names, order, claims, revisions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Every field of every built-in kind is implemented, has no effect here, or gets the Event `Unsupported`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Deployments, Jobs, DaemonSets, budgets, accounts, events."""
 
-from __future__ import annotations
-
 import copy
 from datetime import UTC, datetime, timedelta
 from typing import Any

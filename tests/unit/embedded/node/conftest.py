@@ -1,7 +1,5 @@
 """Real worlds for the tests, and a client small enough to hold no opinion of its own."""
 
-from __future__ import annotations
-
 import base64
 import json
 import ssl

@@ -1,7 +1,5 @@
 """Claims' directories: whose data goes when, and that nobody is in anybody's way."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Programs started in running containers, and pods' ports reached from outside, in a real world."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator, Callable

@@ -40,7 +40,7 @@ def copied(stage: Stage) -> set[str]:
 def test_the_example_needs_nothing_that_is_left_out_and_its_page_shows_its_scenario() -> None:
     example = ROOT / "examples" / "bookshop"
     stage = recipe.read("bookshop:1.0", Folder(str(example / "service")))
-    assert (stage.skipped, stage.python, stage.command[0]) == ([], "3.11-slim", "uvicorn")
+    assert (stage.skipped, stage.python, stage.command[0]) == ([], "3.15-slim", "uvicorn")
     assert "/app/bookshop/books.json" in copied(stage)
     assert (example / "scenario.yaml").read_text() in (ROOT / "docs" / "your-own-service.md").read_text()
 

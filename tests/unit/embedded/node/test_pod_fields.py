@@ -1,7 +1,5 @@
 """Hooks, termination messages, gates and other fields of a pod that change how it runs, in one real world."""
 
-from __future__ import annotations
-
 import urllib.error
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a pod gets on the embedded node, in one real world."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

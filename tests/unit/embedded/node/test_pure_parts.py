@@ -1,7 +1,5 @@
 """Parts of node and network that are functions of their inputs."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import itertools

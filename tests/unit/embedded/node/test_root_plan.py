@@ -1,7 +1,5 @@
 """The container's root: which directories have to be opened up so that every mount has a mount point."""
 
-from __future__ import annotations
-
 import stat
 
 import pytest

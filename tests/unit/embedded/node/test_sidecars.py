@@ -1,7 +1,5 @@
 """Native sidecars (init containers with `restartPolicy: Always`), in one real world."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

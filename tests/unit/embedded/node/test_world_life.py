@@ -1,7 +1,5 @@
 """The life of worlds: up, down, restart, holders, and what is left after a SIGKILL of any part: nothing."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

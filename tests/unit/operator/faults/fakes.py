@@ -46,7 +46,7 @@ class FakeKube(CachedKube):
         self.strangers: list[dict[str, Any]] = []
         """Pods that are not the lab's, as a selector by labels finds them."""
 
-    async def list(self, kind: str, namespace: str, labels: Mapping[str, str]) -> "list[Mapping[str, Any]]":
+    async def list(self, kind: str, namespace: str, labels: Mapping[str, str]) -> list[Mapping[str, Any]]:
         return [*self.cache.list(kind, namespace, labels), *self.strangers]
 
     async def create_event(self, involved: Mapping[str, Any], _kind: str, reason: str, message: str) -> None:

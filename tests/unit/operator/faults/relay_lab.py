@@ -34,7 +34,7 @@ class RelayAgents(FakeAgents):
     """The injections of each owner."""
     states: dict[tuple[str, str, str], InjectionState] = field(default_factory=dict)
     ended: list[InjectionState] = field(default_factory=list)
-    series: "itertools.count[int]" = field(default_factory=itertools.count)
+    series: itertools.count[int] = field(default_factory=itertools.count)
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
         await self.fetch_active_injections(node)

@@ -127,7 +127,7 @@ async def test_prometheus_finds_all_by_the_lines_that_the_docs_give_and_a_dashbo
                 try:
                     answer = await prometheus.get("/api/v1/targets?state=active")
                     targets = (await answer.json())["data"]["activeTargets"]
-                except (aiohttp.ClientError, KeyError):
+                except aiohttp.ClientError, KeyError:
                     return None
                 health = {target["labels"]["instance"]: target["health"] for target in targets}
                 return None if "unknown" in health.values() else health

@@ -53,7 +53,7 @@ def spec(**changes: Any) -> ScenarioSpec:
     return ScenarioSpec.model_validate(whole)
 
 
-def nothing(_world: "SimulatedWorld") -> None:
+def nothing(_world: SimulatedWorld) -> None:
     """Leaves the world as it is. This is the default of `bend`."""
 
 
@@ -70,9 +70,9 @@ class SimulatedWorld:
     fault_at: dict[str, datetime] = field(default_factory=dict)
     changed_at: datetime | None = None
     begun: bool = False
-    bend: Callable[["SimulatedWorld"], None] = nothing
+    bend: Callable[[SimulatedWorld], None] = nothing
 
-    def run(self, limit_s: float = 600) -> "SimulatedWorld":
+    def run(self, limit_s: float = 600) -> SimulatedWorld:
         while self.progress.phase != "Done":
             assert self.now < EPOCH + timedelta(seconds=limit_s), f"stuck in {self.progress.phase}"
             self._pass_time()

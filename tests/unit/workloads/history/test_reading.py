@@ -6,6 +6,7 @@ import io
 import json
 import lzma
 import sys
+from compression import zstd
 from pathlib import Path
 from typing import Any
 
@@ -13,11 +14,6 @@ import pytest
 
 from faultlab.checker import check
 from faultlab.history import Event, HistoryError, HistoryReader, pair_events, read_events, write_events
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 ROWS: list[dict[str, Any]] = [
     {"process": process, "type": kind, "f": f, "key": "x", "value": value, "time": time}

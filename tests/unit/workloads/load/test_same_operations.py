@@ -35,7 +35,7 @@ class Members:
         self._answer = store()
         self.sent: list[str] = []
 
-    def connect(self, _member: PeerAddress, _timeout_s: float) -> "Members":
+    def connect(self, _member: PeerAddress, _timeout_s: float) -> Members:
         return self
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:

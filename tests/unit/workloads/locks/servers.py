@@ -19,7 +19,7 @@ from tests.support.programs import ETCD, REDIS, executable
 
 
 @contextmanager
-def started(command: list[str], port: int) -> Iterator["subprocess.Popen[bytes]"]:
+def started(command: list[str], port: int) -> Iterator[subprocess.Popen[bytes]]:
     """The process, once its port answers; it is gone afterwards."""
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
@@ -36,7 +36,7 @@ def started(command: list[str], port: int) -> Iterator["subprocess.Popen[bytes]"
 
 
 @contextmanager
-def redis(port: int, folder: Path, *options: str) -> Iterator["subprocess.Popen[bytes]"]:
+def redis(port: int, folder: Path, *options: str) -> Iterator[subprocess.Popen[bytes]]:
     command = [executable(REDIS), "--port", str(port), "--bind", "127.0.0.1"]
     with started([*command, "--save", "", "--dir", str(folder), *options], port) as process:
         yield process
@@ -73,7 +73,7 @@ class Relay:
         self.port: int = self._listener.getsockname()[1]
         self._sockets = [self._listener]
 
-    def __enter__(self) -> "Relay":
+    def __enter__(self) -> Relay:
         self.let_pass()
         threading.Thread(target=self._accept, daemon=True).start()
         return self

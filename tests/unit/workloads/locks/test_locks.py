@@ -78,7 +78,7 @@ class Trio(NamedTuple):
     """Redis servers of one lock."""
 
     ports: list[int]
-    servers: list["subprocess.Popen[bytes]"]
+    servers: list[subprocess.Popen[bytes]]
     folder: Path
 
     def url(self, options: str = "") -> str:

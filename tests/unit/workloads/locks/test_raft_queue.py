@@ -194,7 +194,7 @@ def test_one_holds_it_at_a_time_and_each_has_a_greater_index_as_its_token(
                 return  # it has died with the lock
             try:
                 client.release(hold)
-            except (Lost, Unsure):
+            except Lost, Unsure:
                 assert trouble or sim.now >= hold.valid_until
 
     for _ in range(5):

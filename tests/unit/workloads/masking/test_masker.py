@@ -4,7 +4,6 @@ import base64
 import html
 import json
 import os
-import re
 from pathlib import Path
 from urllib.parse import quote, quote_plus
 
@@ -23,7 +22,6 @@ from faultlab.masking.locustfile import (
 )
 from faultlab.masking.masker import PLACEHOLDER, Masker, SecretFinder, is_secret_name, mask_text
 
-from tests.support import ROOT
 from tests.support.markers import markers_in
 from tests.support.sentences import assert_mentions
 from tests.unit.workloads.load.program import LOAD, fetch, running, wait_for_status
@@ -231,21 +229,6 @@ def test_a_load_with_a_placeholder_does_not_start(tmp_path: Path) -> None:
     ended = LOAD.run(["--config", config])
     assert ended.returncode == 2
     assert_mentions(ended.stderr, "load.locustfile.settings.pin", "--set")
-
-
-@pytest.mark.slow
-def test_no_pattern_repeats_a_group_possessively() -> None:
-    """Before Python 3.11.5, such a repetition keeps what its last, failed attempt had consumed."""
-    possessive = re.compile(r"(?<![\\(])\)(?:[*+?]|\{[\d,]+\})\+")
-    files = [
-        file
-        for folder in ("workloads", "operator", "cli", "embedded", "course", "search")
-        for file in (ROOT / folder).rglob("*.py")
-    ]
-    assert len(files) > 100
-    assert [
-        file for file in [*files, ROOT / "tests/support/markers.py"] if possessive.search(file.read_text())
-    ] == []
 
 
 @pytest.mark.parametrize(

@@ -201,7 +201,7 @@ def find_linearizability_cycle(result: CheckResult) -> Violation | None:
         find_order(graph)
     except Cycle as cycle:
         return explain(cycle, "not linearizable")
-    except (Violation, Undecided, HistoryError):
+    except Violation, Undecided, HistoryError:
         pass  # the window is proof by itself
     return None
 

@@ -2,12 +2,11 @@
 
 from collections import deque
 from collections.abc import Iterator
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from faultlab.checker.consistency.history import Key, Node, Read, ResolvedHistory
 from faultlab.checker.consistency.result import EdgeKind
 
-_State = TypeVar("_State")
 _MAX_CYCLE_CANDIDATES = 8
 
 
@@ -29,9 +28,7 @@ class Cycle(Exception):
     `premises` justify the edges; if None, they are to be found in the graph.
     """
 
-    def __init__(
-        self, graph: "DependencyGraph", edges: list[Edge], premises: list[Edge] | None = None
-    ) -> None:
+    def __init__(self, graph: DependencyGraph, edges: list[Edge], premises: list[Edge] | None = None) -> None:
         super().__init__()
         self.graph = graph
         self.edges = edges
@@ -103,8 +100,8 @@ class DependencyGraph:
                     unvisited[node] = iter(self.predecessors(node))
         return done
 
-    def walk(
-        self, states: dict[Node, _State], sets_per_state: int = 1
+    def walk[State](
+        self, states: dict[Node, State], sets_per_state: int = 1
     ) -> Iterator[tuple[Node, tuple[Node, ...]]]:
         """Yields each node with its predecessors, in topological order.
 

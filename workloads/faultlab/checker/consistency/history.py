@@ -33,13 +33,13 @@ class Node:
 
     operation: Operation
     session: Hashable = None
-    previous: "Node | None" = None
+    previous: Node | None = None
     """The session's last acknowledged operation before this one."""
-    reads: list["Read"] = field(default_factory=list)
+    reads: list[Read] = field(default_factory=list)
     """The reads of other transactions' writes, in order."""
-    writes: dict["Key", int] = field(default_factory=dict)
+    writes: dict[Key, int] = field(default_factory=dict)
     """This transaction's number among the writers of each key."""
-    sources: tuple["Node", ...] = ()
+    sources: tuple[Node, ...] = ()
     """The writers that it read from, except for list elements that its session had already read."""
 
     def written(self) -> int:
@@ -58,7 +58,7 @@ class Key:
     """The values of each writer, in order."""
     numbers: dict[Hashable, list[int]] = field(default_factory=dict)
     """The writers of each value."""
-    reads: list["Read"] = field(default_factory=list)
+    reads: list[Read] = field(default_factory=list)
     offset: int = 0
 
     @property
@@ -109,7 +109,7 @@ class ResolvedHistory:
     """
 
     def __init__(
-        self, operations: Sequence[Operation], budget: Budget, whole: "ResolvedHistory | None" = None
+        self, operations: Sequence[Operation], budget: Budget, whole: ResolvedHistory | None = None
     ) -> None:
         """The operations of each session must be in order.
 
@@ -156,7 +156,7 @@ class ResolvedHistory:
         self.nodes: list[Node] = self._resolve_effective_nodes(pending, known)
         self._link_nodes()
 
-    def split_transactions(self) -> "ResolvedHistory":
+    def split_transactions(self) -> ResolvedHistory:
         """Returns the history in which the steps of a transaction are consecutive nodes of its session."""
         return ResolvedHistory(self._operations, self.budget, self)
 

@@ -42,7 +42,7 @@ def is_easily_sequential(history: ResolvedHistory) -> bool:
     history.budget = full_budget._replace(deadline=(time.monotonic() + full_budget.deadline) / 2)
     try:
         check_sequential(history)
-    except (Cycle, Undecided):
+    except Cycle, Undecided:
         return False
     finally:
         history.budget = full_budget

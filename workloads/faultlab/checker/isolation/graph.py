@@ -193,7 +193,9 @@ class IsolationGraph:
         cuts = sorted({0, *finished_counts})
         hubs = self._allocate_hubs(len(cuts) - 1)
         hub_at = dict(zip(cuts[1:], hubs, strict=True))
-        entered = chain.from_iterable(map(repeat, hubs, map(int.__sub__, cuts[1:], cuts)))
+        entered = chain.from_iterable(
+            map(repeat, hubs, map(int.__sub__, cuts[1:], cuts, strict=False), strict=False)
+        )
         followers = list(compress(members, finished_counts))
         nodes = followers if commits else self._to_start_nodes(followers)
         self.bundles += [

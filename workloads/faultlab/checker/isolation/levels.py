@@ -41,7 +41,7 @@ class Level(NamedTuple):
     Elle's repeatable read differs from serializable only where there are predicates.
     """
 
-    def includes(self, other: "Level") -> bool:
+    def includes(self, other: Level) -> bool:
         """Whether every history that meets this level meets the other."""
         return self.rule >= other.rule and self.order >= other.order
 

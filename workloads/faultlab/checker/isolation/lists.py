@@ -56,7 +56,9 @@ def _add_versions(
     # A read of nothing has no source, and one of everything no known successor: both become loops.
     sources = [writers[n - 1] if n else number for number, n in zip(readers, lengths, strict=True)]
     successors = [writers[n] if n < size else number for number, n in zip(readers, lengths, strict=True)]
-    for number, n in compress(zip(readers, lengths, strict=True), map(int.__eq__, readers, sources)):
+    for number, n in compress(
+        zip(readers, lengths, strict=True), map(int.__eq__, readers, sources, strict=False)
+    ):
         if n:
             resolved.note("future-read", key, (number,), order[n - 1])
     start = Run(-1, writers[-1] if writers else -1, [])

@@ -22,7 +22,7 @@ class Finding(NamedTuple):
     """An anomaly that needs no search for a cycle. Transactions are numbers and values are frozen."""
 
     name: str
-    key: "Key"
+    key: Key
     transactions: tuple[int, ...]
     values: tuple[Any, ...] = ()
 

@@ -5,12 +5,9 @@ that used fewer can do all that the other can. So only the minimal sets are kept
 """
 
 from collections.abc import Hashable
-from typing import Generic, TypeVar
-
-K = TypeVar("K", bound=Hashable)
 
 
-class Visited(Generic[K]):
+class Visited[K: Hashable]:
     """Configurations by key, each with the minimal sets of used info operations that reached it."""
 
     __slots__ = ("_least",)

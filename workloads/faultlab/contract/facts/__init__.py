@@ -15,7 +15,7 @@ beside this one declare the facts of the lab's systems.
 """
 
 from collections.abc import Iterable, Iterator
-from typing import Any, ClassVar, Protocol, TypeVar
+from typing import Any, ClassVar, Protocol
 
 import msgspec
 
@@ -43,11 +43,7 @@ class HasFacts(Protocol):
         """The event's facts as decoded JSON, or None if it has none."""
 
 
-_Facts = TypeVar("_Facts", bound=Facts)
-_Event = TypeVar("_Event", bound=HasFacts)
-
-
-def facts_of(event: HasFacts, kind: type[_Facts]) -> _Facts | None:
+def facts_of[FactsT: Facts](event: HasFacts, kind: type[FactsT]) -> FactsT | None:
     """Returns the event's facts, or None if it is not one of `kind.EVENTS` or has facts of another shape.
 
     Another shape is no error, because two systems may give their events the same name.
@@ -60,7 +56,9 @@ def facts_of(event: HasFacts, kind: type[_Facts]) -> _Facts | None:
         return None
 
 
-def with_facts(events: Iterable[_Event], kind: type[_Facts]) -> Iterator[tuple[_Event, _Facts]]:
+def with_facts[Event: HasFacts, FactsT: Facts](
+    events: Iterable[Event], kind: type[FactsT]
+) -> Iterator[tuple[Event, FactsT]]:
     """Yields the events that carry facts of this kind, each with its facts, in the order given."""
     for event in events:
         facts = facts_of(event, kind)

@@ -1,6 +1,6 @@
 """The facts of events that several systems emit, and of those about a run's faults and its load."""
 
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from faultlab.contract.facts import Facts
 
@@ -68,7 +68,7 @@ class LoadAdjustment(Facts, frozen=True):
     lasted_ns: int = 0
 
 
-NodeLoss: TypeAlias = Literal["silent", "notReady"]
+type NodeLoss = Literal["silent", "notReady"]
 """Why a machine counts as lost: none of the lab's members on it answers, or Kubernetes says NotReady."""
 
 

@@ -1,6 +1,6 @@
 """The configuration of a ShardedStore node, and the admin requests that change it."""
 
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 import msgspec
 
@@ -8,12 +8,12 @@ from faultlab.contract.member import PeerAddress
 
 DEFAULT_SNAPSHOT_LOG_BYTES: Final = 64 * 1024 * 1024
 
-PartitioningType: TypeAlias = Literal["range", "hash", "consistentHash", "directory"]
-HashFunction: TypeAlias = Literal["crc16", "crc32", "blake2b"]
-MitigationKind: TypeAlias = Literal["move", "split", "subShard", "cache", "readReplicas", "scatter"]
-MitigatorMode: TypeAlias = Literal["off", "observe", "act"]
-CacheMode: TypeAlias = Literal["lease", "ttl"]
-HotSpotKind: TypeAlias = Literal["node", "range", "key", "frontier"]
+PartitioningType = Literal["range", "hash", "consistentHash", "directory"]
+HashFunction = Literal["crc16", "crc32", "blake2b"]
+MitigationKind = Literal["move", "split", "subShard", "cache", "readReplicas", "scatter"]
+MitigatorMode = Literal["off", "observe", "act"]
+CacheMode = Literal["lease", "ttl"]
+HotSpotKind = Literal["node", "range", "key", "frontier"]
 """The hot spot: a whole node, a key range, one key, or the end of the key space where new keys land."""
 
 

@@ -26,7 +26,7 @@ its `id`. `tick` and `mark` are no state but points on the time axis. What is No
 JSON, and so is what has its default.
 """
 
-from typing import Any, Literal, TypeAlias, TypeVar
+from typing import Any, Literal
 
 import msgspec
 
@@ -44,8 +44,6 @@ from faultlab.contract.web_ui.actions import Order as Order
 from faultlab.contract.web_ui.document import Document
 from faultlab.contract.web_ui.drawing import Drawing
 
-T = TypeVar("T")
-
 TOKEN_HEADER = "X-Faultlab-Token"
 """The header in which programs send the lab's token."""
 TOKEN_SECRET = "faultlab-token"
@@ -55,7 +53,7 @@ TICK_MS = 250
 """How much time one `Tick` covers."""
 
 
-def serialized_default(default: T) -> T:
+def serialized_default[T](default: T) -> T:
     """Returns a field default that is serialized even so, so that readers need not know the initial phase."""
     field: T = msgspec.field(default_factory=lambda: default)
     return field
@@ -148,7 +146,7 @@ class Onset(Document, frozen=True):
     began_ms: int
 
 
-FaultPhase: TypeAlias = Literal["waiting", "standing", "healing", "over", "refused"]
+type FaultPhase = Literal["waiting", "standing", "healing", "over", "refused"]
 """`healing`: the fault has ended, and the heal is being verified."""
 
 
@@ -460,7 +458,7 @@ class Lab(Document, frozen=True, tag="lab", tag_field="type"):
     """The external URL of the lab's page; empty if not configured."""
 
 
-Change: TypeAlias = Lab | System | Load | Fault | Run | Spread | Holds | Tick | Mark | Gone
+type Change = Lab | System | Load | Fault | Run | Spread | Holds | Tick | Mark | Gone
 
 
 class Replay(Document, frozen=True):

@@ -33,7 +33,7 @@ class _MemberConnection:
         command: tuple[str, ...],
         deadline: float,
         finished: threading.Event,
-        out: "queue.Queue[Reply | None]",
+        out: queue.Queue[Reply | None],
     ) -> None:
         """Sends the command, connecting if needed, and puts the reply into `out`, or None if there is none.
 

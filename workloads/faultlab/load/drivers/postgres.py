@@ -161,7 +161,7 @@ class PostgresConnection:
         if self._replica:
             self._replica[1].close()
 
-    def _open(self, member: PeerAddress, deadline: float) -> "PostgresSession":
+    def _open(self, member: PeerAddress, deadline: float) -> PostgresSession:
         """Returns a new session with the member. Raises Misconfigured for an error that will not pass."""
         # Imported late: other loads do not need psycopg, and it must see that gevent has patched the process.
         from faultlab.load.drivers.postgres_wire import PostgresSession
@@ -218,7 +218,7 @@ class PostgresConnection:
         return Reply(b"OK", answered_by=member)
 
     def _send_in_transaction(
-        self, member: PeerAddress, wire: "PostgresSession", command: tuple[str, ...], deadline: float
+        self, member: PeerAddress, wire: PostgresSession, command: tuple[str, ...], deadline: float
     ) -> Reply:
         """Sends a command of the open transaction and returns its reply.
 
@@ -270,7 +270,7 @@ class PostgresConnection:
     def _read_at(
         self,
         member: PeerAddress,
-        wire: "PostgresSession",
+        wire: PostgresSession,
         shape: Callable[..., Any],
         keys: tuple[str, ...],
         deadline: float,
@@ -287,7 +287,7 @@ class PostgresConnection:
             return Reply(hiredis.ReplyError("READONLY this server is a replica, and no primary is known"))
         return Reply(shape(*result.row[1:]), answered_by=member)
 
-    def _choose_read_server(self, deadline: float) -> tuple[PeerAddress, "PostgresSession"]:
+    def _choose_read_server(self, deadline: float) -> tuple[PeerAddress, PostgresSession]:
         """Returns the member and the connection to read from: a replica for the configured share of reads,
         and otherwise the client's own server. Connects to the replica if needed, and waits for its replay if
         so configured.
@@ -306,7 +306,7 @@ class PostgresConnection:
             self._await_replay(self._replica[1], deadline)
         return self._replica
 
-    def _await_replay(self, replica: "PostgresSession", deadline: float) -> None:
+    def _await_replay(self, replica: PostgresSession, deadline: float) -> None:
         """Waits until the replica has replayed the primary's log past this client's last write.
 
         Raises NotSent if the deadline comes first.
@@ -324,7 +324,7 @@ class PostgresConnection:
             time.sleep(_REPLAY_POLL_S)
 
 
-def _to_reply_error(result: "StatementResult") -> hiredis.ReplyError:
+def _to_reply_error(result: StatementResult) -> hiredis.ReplyError:
     """Converts an SQL error to a reply error, which starts with UNKNOWN unless the rollback is certain."""
     if result.code in ABORTS:
         return hiredis.ReplyError(ABORTS[result.code])

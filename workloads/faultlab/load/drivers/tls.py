@@ -53,7 +53,7 @@ def start_tls(wire: Wire, tls: TlsSettings, host: str, address: str, deadline: f
 
 
 @lru_cache(maxsize=4)
-def _create_context(ca_file: str) -> "ssl.SSLContext":
+def _create_context(ca_file: str) -> ssl.SSLContext:
     """Returns a client context that trusts only this CA. Raises Misconfigured if the file is unreadable."""
     import ssl
 
@@ -68,7 +68,7 @@ def _create_context(ca_file: str) -> "ssl.SSLContext":
 class TlsWire:
     """A `Wire` that encrypts in memory, so the wire below does all the waiting."""
 
-    def __init__(self, wire: Wire, context: "ssl.SSLContext", name: str, deadline: float) -> None:
+    def __init__(self, wire: Wire, context: ssl.SSLContext, name: str, deadline: float) -> None:
         import ssl
 
         self._wire = wire

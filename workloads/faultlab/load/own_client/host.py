@@ -71,7 +71,7 @@ class ClientHost:
         """
         name = self._file.stem
         loader = SourceFileLoader(name, str(self._file))
-        spec = importlib.util.spec_from_file_location(name, self._file, loader=loader)
+        spec = importlib.util.spec_from_file_location(name, self._file, loader=loader)  # type: ignore[arg-type]
         assert spec is not None, "it has a loader"
         module = importlib.util.module_from_spec(spec)
         sys.modules.setdefault(name, module)  # A file named queue.py must not replace Python's module.

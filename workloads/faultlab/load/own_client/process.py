@@ -189,7 +189,7 @@ class ClientProcess:
         process.wait()
         output.join(END_TIMEOUT_S)
 
-    def connect(self, member: PeerAddress, timeout_s: float) -> "ClientConnection":
+    def connect(self, member: PeerAddress, timeout_s: float) -> ClientConnection:
         """Creates an instance of the client in the process, calls its `open` for the member, and returns the
         connection to it. Raises NotSent if that fails; it may take three times `timeout_s`, plus 2 s.
         """
@@ -221,7 +221,7 @@ class ClientProcess:
         with suppress(ClientError):
             self._open_connection(time.monotonic() + MAX_SILENCE_S).close()
 
-    def _open_connection(self, deadline: float) -> "ClientConnection":
+    def _open_connection(self, deadline: float) -> ClientConnection:
         """Opens a connection to the process and waits for its greeting. Raises NotSent.
 
         It replaces a process that has crashed, is stuck, or has too many hanging calls.
@@ -253,7 +253,7 @@ class ClientProcess:
             raise NotSent("the client's process was replaced")
         return connection
 
-    def _replace(self, process: "subprocess.Popen[bytes] | None", reason: str) -> None:
+    def _replace(self, process: subprocess.Popen[bytes] | None, reason: str) -> None:
         """Kills and restarts the process, unless another caller has already replaced it.
 
         Reports the restart, and a failure to start, to `on_problem`.

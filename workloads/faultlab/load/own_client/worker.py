@@ -311,6 +311,6 @@ def _is_down(member: PeerAddress) -> bool:
         socket.create_connection(
             (addresses.resolve_host(member.host), member.client_port), PORT_TIMEOUT_S
         ).close()
-    except (OSError, Gone):
+    except OSError, Gone:
         return True
     return False

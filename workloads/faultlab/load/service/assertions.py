@@ -3,8 +3,6 @@
 The process of a user's client uses this module too, so it imports only the standard library.
 """
 
-from __future__ import annotations
-
 import ast
 import traceback
 from collections import defaultdict
@@ -26,7 +24,7 @@ def parse_nodes(file: str) -> tuple[ast.AST, ...]:
     """Returns all nodes of the file's syntax tree; none if it cannot be parsed."""
     try:
         return tuple(ast.walk(ast.parse(Path(file).read_bytes())))
-    except (OSError, SyntaxError, ValueError, RecursionError):
+    except OSError, SyntaxError, ValueError, RecursionError:
         return ()
 
 

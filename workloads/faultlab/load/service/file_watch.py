@@ -123,7 +123,7 @@ class FileWatch:
         """Notes an access by the user's code, once, if it would have found files that were not sent."""
         try:
             request = FileRequest(access, os.fsdecode(path), os.getcwd())
-        except (TypeError, OSError):
+        except TypeError, OSError:
             return  # A file descriptor, or a working directory that is gone. The call itself deals with both.
         requested, names = self._missed_by(request)
         if not names or (access, requested) in self._noted or (caller := self._find_caller(access)) is None:

@@ -5,7 +5,6 @@ interrupt the system calls of the user's libraries. `blocking.py` decides what t
 """
 
 import ctypes
-import gc
 import os
 import resource
 import sys
@@ -144,7 +143,7 @@ class LoopWatch:
         """Returns the main thread's line in the user's code and its greenlet's id; (None, 0) if it is
         elsewhere.
         """
-        innermost = frame = get_thread_frame(self._main)
+        innermost = frame = sys._current_frames().get(self._main)
         while frame is not None and not self._source.contains(frame.f_code.co_filename):
             if frame.f_code.co_filename.startswith(_LAB):
                 return None, 0  # In Locust's own HTTP clients, which never block, or between two tasks.
@@ -159,18 +158,6 @@ class LoopWatch:
         while frame.f_back is not None:
             frame = frame.f_back
         return location, id(frame)
-
-
-def get_thread_frame(thread_id: int) -> FrameType | None:
-    """Returns the frame that a thread is running, or None if it has none."""
-    # Early releases of Python 3.11 can deadlock if garbage is collected during this call (CPython gh-106883).
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        return sys._current_frames().get(thread_id)
-    finally:
-        if was_enabled:
-            gc.enable()
 
 
 def _build_sample(before: _Counters, now: _Counters, location: CodeLocation | None, greenlet: int) -> Sample:

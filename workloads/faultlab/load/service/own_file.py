@@ -99,7 +99,7 @@ def import_globals(source: UserCode, python_path: str) -> dict[str, Any]:
     # A file such as locust.py or faultlab.py must not replace a module that the load itself uses.
     name = "locustfile" if file.stem in sys.modules else file.stem
     loader = SourceFileLoader(name, str(file))
-    spec = importlib.util.spec_from_file_location(name, file, loader=loader)
+    spec = importlib.util.spec_from_file_location(name, file, loader=loader)  # type: ignore[arg-type]
     assert spec is not None, "it has a loader"
     module = sys.modules[name] = importlib.util.module_from_spec(spec)
     try:

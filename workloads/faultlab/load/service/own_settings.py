@@ -89,7 +89,7 @@ def _parse_list_or_text(value: str) -> str | list[str]:
         return value
     try:
         items = json.loads(value)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return [element.strip() for element in value[1:-1].split(",")]
     return [element if isinstance(element, str) else json.dumps(element) for element in items]
 

@@ -8,7 +8,7 @@ import html
 import re
 import time
 from collections.abc import Iterable
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from faultlab.contract.responses import MAX_SAMPLE_LENGTH, MAX_SAMPLES, ResponseSample
 from faultlab.load.service.recorder import MAX_KEY_LENGTH
@@ -25,8 +25,6 @@ _ID: Final = re.compile(r"\b[^\W\d]*+\d[\w-]*|\?\S+")
 _CHARSET: Final = re.compile(r"""charset=["']?([\w-]+)""", re.I)
 _NOT_TEXT: Final = re.compile(r"[\x00-\x08\x0e-\x1a\ufffd]")
 _MARKUP: Final = re.compile(r"<(script|style)\b.*?(?:</\1>|\Z)|<[a-z/!][^<>]*+(?:>|\Z)", re.I | re.S)
-
-_Value = TypeVar("_Value")
 
 
 class Body(NamedTuple):
@@ -49,16 +47,16 @@ def get_buffered_body(response: Any, status: int) -> Body | None:
     return None
 
 
-class _LatestByKind(Generic[_Value]):
+class _LatestByKind[Value]:
     """Keeps the latest value for each endpoint, status and error.
 
     No single endpoint or error can take all the room.
     """
 
     def __init__(self) -> None:
-        self.latest: dict[tuple[str, str], _Value] = {}
+        self.latest: dict[tuple[str, str], Value] = {}
 
-    def put(self, endpoint: str, status: int | None, error: str, value: _Value) -> None:
+    def put(self, endpoint: str, status: int | None, error: str, value: Value) -> None:
         """Stores the value as the latest of its kind, ignoring ids.
 
         Drops a new kind if a limit is reached.
@@ -128,7 +126,7 @@ def _decode(content: bytes, content_type: str) -> str:
     charset = _CHARSET.search(content_type)
     try:
         return content.decode(charset[1] if charset else "utf-8", "replace")
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         return content.decode(errors="replace")
 
 

@@ -41,7 +41,7 @@ class FullHistory:
         self._samples: list[_Sample] = []
         self._row_count = 0
 
-    def add_sample(self, stats: "RequestStats", users: int, time_s: int) -> None:
+    def add_sample(self, stats: RequestStats, users: int, time_s: int) -> None:
         """Adds a row for each name of a request, and one for all of them, at this Unix time."""
         rows = {}
         for entry in (*islice(stats.entries.values(), MAX_NAMES), stats.total):
@@ -77,7 +77,7 @@ def _format_name(method: str, name: str) -> str:
     return escaped.partition("\r\n")[2].removesuffix("\r\n")
 
 
-def _format_numbers(entry: "StatsEntry") -> str:
+def _format_numbers(entry: StatsEntry) -> str:
     """Returns the cells after the name. As in Locust, rates and percentiles cover about ten seconds."""
     percentiles = (
         int(entry.get_current_response_time_percentile(share) or 0) if entry.num_requests else "N/A"

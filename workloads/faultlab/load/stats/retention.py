@@ -15,7 +15,7 @@ MAX_ERROR_ROWS: Final = 500
 """Further rows of the table of failures are added up as `OTHERS`, for each name of a request."""
 
 
-def trim_statistics(stats: "RequestStats", now_s: float) -> None:
+def trim_statistics(stats: RequestStats, now_s: float) -> None:
     """Applies this module's limits at the Unix time `now_s`. No total changes."""
     while len(stats.history) > MAX_HISTORY_POINTS:
         del stats.history[1 : len(stats.history) // 2 : 2]

@@ -283,7 +283,7 @@ class HostedMember(MemberShell):
         reason: str | None = getattr(self._protocol, "why_not_ready", lambda _: None)(reachable)
         return reason
 
-    def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+    def collect_own_metrics(self) -> tuple[Numbers, Numbers, LabelledNumbers]:
         """Returns a gauge of waiting clients, a counter of syncs, and the protocol's labelled counters."""
         return (
             {"clients_waiting": ("Requests that are not answered yet.", self._node.waiting)},

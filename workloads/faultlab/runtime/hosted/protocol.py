@@ -10,7 +10,7 @@ A client's command arrives as a `Request` and needs exactly one `Answer`, howeve
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from random import Random
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from typing import Protocol as Structural
 
 import msgspec
@@ -141,10 +141,7 @@ class Protocol(Structural):
         ...
 
 
-StateT = TypeVar("StateT", bound=msgspec.Struct)
-
-
-class ProtocolRole(Generic[StateT]):
+class ProtocolRole[StateT: msgspec.Struct]:
     """The base class of roles: collects the output of `step` and `tick` for `ready`."""
 
     durable: StateT

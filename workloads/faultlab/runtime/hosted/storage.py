@@ -57,7 +57,7 @@ class Storage:
         self._lock = files.lock(directory / "lock")
         try:
             self._open()
-        except (OSError, DamagedDataError):
+        except OSError, DamagedDataError:
             self.close()
             raise
 

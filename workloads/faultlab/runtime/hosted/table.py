@@ -1,13 +1,9 @@
 """A member's durable key-value table, as its protocol sees it."""
 
 from collections.abc import Iterator, Mapping, MutableMapping
-from typing import TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 
-class Table(MutableMapping[K, V]):
+class Table[K, V](MutableMapping[K, V]):
     """A dict that tracks its changes. Values are immutable and never None: to change one, assign another."""
 
     def __init__(self, rows: Mapping[K, V] | None = None) -> None:

@@ -24,7 +24,7 @@ import hashlib
 import hmac
 import secrets
 from collections.abc import Callable
-from typing import Literal, TypeVar
+from typing import Literal
 
 import msgspec
 
@@ -119,10 +119,7 @@ class _IdentityRefusal(msgspec.Struct, frozen=True, array_like=True):
     proof: bytes
 
 
-_T = TypeVar("_T")
-
-
-def _decode(kind: type[_T], payload: bytes) -> _T:
+def _decode[T](kind: type[T], payload: bytes) -> T:
     """Decodes a handshake message from MessagePack, and raises Refusal if it is malformed."""
     try:
         return msgspec.msgpack.decode(payload, type=kind)

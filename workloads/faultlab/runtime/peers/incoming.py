@@ -17,11 +17,11 @@ HANDSHAKE_TIMEOUT_S = 2.0
 class IncomingHandler(Protocol):
     """The callbacks of an incoming connection."""
 
-    def on_connected(self, connection: "IncomingConnection") -> AnsweringHandshake:
+    def on_connected(self, connection: IncomingConnection) -> AnsweringHandshake:
         """Registers a new connection and returns its handshake."""
         ...
 
-    def on_admitted(self, connection: "IncomingConnection", hello: Hello) -> None:
+    def on_admitted(self, connection: IncomingConnection, hello: Hello) -> None:
         """Called when the handshake has succeeded."""
         ...
 
@@ -33,7 +33,7 @@ class IncomingHandler(Protocol):
         """Called when the connection is closed for what the other side sent or failed to send."""
         ...
 
-    def on_closed(self, connection: "IncomingConnection", by_peer: bool) -> None:
+    def on_closed(self, connection: IncomingConnection, by_peer: bool) -> None:
         """Called when the connection has ended. `by_peer` says whether the other side closed or reset it."""
         ...
 

@@ -65,7 +65,7 @@ class LinkTimes(msgspec.Struct, frozen=True):
     """The time for the handshake, which takes up to two round trips."""
 
     @classmethod
-    def for_heartbeat(cls, heartbeat_s: float) -> "LinkTimes":
+    def for_heartbeat(cls, heartbeat_s: float) -> LinkTimes:
         """Derives the timeouts for a protocol that sends at least every `heartbeat_s`."""
         return cls(
             connect_s=min(max(2 * heartbeat_s, 0.1), 1.0),
@@ -267,7 +267,7 @@ class PeerLink:
             await self._use_connection(connection)
             self.reconnects += 1
 
-    async def _connect(self, connector: Connector) -> "_OutgoingConnection":
+    async def _connect(self, connector: Connector) -> _OutgoingConnection:
         """Connects to the peer, completes the handshake, and returns the connection.
 
         Raises OSError, TimeoutError or the handshake's error. If connecting fails, the next attempt uses the
@@ -315,14 +315,14 @@ class PeerLink:
         try:
             async with asyncio.timeout(_RESOLVE_TIMEOUT_S):
                 address_infos = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             if not self._resolved:
                 raise
         else:
             self._resolved = [(family, address) for family, _, _, _, address in address_infos]
         return self._resolved
 
-    async def _use_connection(self, connection: "_OutgoingConnection") -> None:
+    async def _use_connection(self, connection: _OutgoingConnection) -> None:
         """Reports the link as up, and keeps the connection in use until it is lost or silent.
 
         Then drops all queued frames, and reports the link as down.

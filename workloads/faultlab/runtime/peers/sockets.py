@@ -52,7 +52,7 @@ class SilenceDetector:
         """
         try:
             info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO_BYTES)
-        except (OSError, AttributeError):
+        except OSError, AttributeError:
             return 0.0
         if len(info) < _LAST_ACK_RECEIVED.size or not _UNACKED.unpack_from(info)[0]:
             self._waiting_since = None
@@ -72,6 +72,6 @@ class SilenceDetector:
         try:
             info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _MIN_ROUND_TRIP.size)
             (microseconds,) = _MIN_ROUND_TRIP.unpack_from(info)
-        except (OSError, AttributeError, struct.error):
+        except OSError, AttributeError, struct.error:
             return 0.0
         return 0.0 if microseconds == _NOT_MEASURED else float(microseconds) / 1e6

@@ -80,13 +80,13 @@ class Server(ServerInfo, Protocol):
     def connections(self) -> int:
         """The number of connected clients."""
 
-    def admit(self, connection: "RespConnection") -> bool:
+    def admit(self, connection: RespConnection) -> bool:
         """Registers a new connection; returns False at the connection limit."""
 
-    def forget(self, connection: "RespConnection") -> None:
+    def forget(self, connection: RespConnection) -> None:
         """Unregisters a closed connection."""
 
-    def flush_soon(self, connection: "RespConnection") -> None:
+    def flush_soon(self, connection: RespConnection) -> None:
         """Schedules a flush for the next iteration of the event loop."""
 
 
@@ -95,7 +95,7 @@ class ReplySlot:
 
     __slots__ = ("_connection", "cost", "reply")
 
-    def __init__(self, connection: "RespConnection", cost: int) -> None:
+    def __init__(self, connection: RespConnection, cost: int) -> None:
         self._connection = connection
         self.cost = cost
         self.reply: bytes | None = None

@@ -2,9 +2,8 @@
 
 from decimal import Decimal
 from math import isinf
-from typing import TypeAlias
 
-Result: TypeAlias = "int | float | bytes | str | list[Result] | dict[bytes | str, Result] | None"
+type Result = int | float | bytes | str | list[Result] | dict[bytes | str, Result] | None
 """A command's reply: null, integer, score, bulk string, array or map. A `str` is a status line (`+OK`) or an
 error line (`-ERR ...`) without its line end. MessagePack can carry all of them.
 
@@ -71,7 +70,7 @@ def encode(result: Result, resp3: bool) -> bytes:
     return _encode_map(result, resp3)
 
 
-def _encode_map(result: "dict[bytes | str, Result]", resp3: bool) -> bytes:
+def _encode_map(result: dict[bytes | str, Result], resp3: bool) -> bytes:
     """Encodes a dict as a RESP3 map, or as a set if its values are None, or as pairs if they are floats.
 
     In RESP2, each of these is a flat array.

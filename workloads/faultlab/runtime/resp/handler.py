@@ -92,7 +92,7 @@ class Handler(Protocol):
         """
         ...
 
-    def unwrap(self, spec: CommandSpec, args: list[bytes]) -> "tuple[CommandSpec, list[bytes]] | str":
+    def unwrap(self, spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
         """Returns the command and arguments that decide which keys a request touches.
 
         That is the request itself, or the command that it carries. Returns an error line if `prepare` would

@@ -74,7 +74,7 @@ class SimDiskQueue:
             self._files.is_losing_power = True
             try:
                 self._jobs[0][0]()
-            except (PowerCut, OSError):
+            except PowerCut, OSError:
                 pass
             finally:
                 self._files.is_losing_power = False

@@ -118,7 +118,7 @@ class SimFile:
 
     __slots__ = ("_disk", "_name", "inode")
 
-    def __init__(self, disk: "SimFiles", name: str, inode: Inode) -> None:
+    def __init__(self, disk: SimFiles, name: str, inode: Inode) -> None:
         self._disk = disk
         self._name = name
         self.inode = inode

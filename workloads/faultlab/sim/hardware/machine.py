@@ -7,7 +7,7 @@ it, and a paused one gets it on resuming.
 from collections import deque
 from collections.abc import Callable
 from random import Random
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from faultlab.contract.member import MemberEvent
 from faultlab.runtime.events import EventRing
@@ -47,9 +47,6 @@ class Node(Protocol):
         ...
 
 
-NodeT = TypeVar("NodeT", bound=Node)
-
-
 class EventSource(Protocol):
     """Holds the events that a member reports to the lab."""
 
@@ -67,7 +64,7 @@ class Links(Peers, Protocol):
 class Connector(Protocol):
     """Attaches new processes to the network."""
 
-    def peers_of(self, process: "Process[Any]") -> Links:
+    def peers_of(self, process: Process[Any]) -> Links:
         """Creates the links of a new process."""
         ...
 
@@ -82,16 +79,16 @@ class MachineOwner(Protocol):
         """The transport that carries frames between processes."""
         ...
 
-    def on_process_error(self, process: "Process[Any]", error: BaseException) -> None:
+    def on_process_error(self, process: Process[Any], error: BaseException) -> None:
         """Handles an exception that escaped from a process's code, which ends the process."""
         ...
 
-    def on_disk_failure(self, process: "Process[Any]", error: OSError) -> None:
+    def on_disk_failure(self, process: Process[Any], error: OSError) -> None:
         """Handles a failed disk job, which ends the process."""
         ...
 
 
-class Machine(Generic[NodeT]):
+class Machine[NodeT: Node]:
     """A simulated machine, on which at most one process runs at a time."""
 
     def __init__(
@@ -160,7 +157,7 @@ class Machine(Generic[NodeT]):
         self.files.failure = None
 
 
-class Process(Generic[NodeT]):
+class Process[NodeT: Node]:
     """One incarnation of a member: its scheduler, disk queue, links and node."""
 
     def __init__(self, machine: Machine[NodeT], member_id: str, turn_ns: int) -> None:

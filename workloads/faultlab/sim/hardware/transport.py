@@ -42,7 +42,7 @@ class SimLink:
 
     __slots__ = ("_transport", "channel", "machine", "process", "target")
 
-    def __init__(self, transport: "Transport", process: Process[Any], target: str) -> None:
+    def __init__(self, transport: Transport, process: Process[Any], target: str) -> None:
         self._transport = transport
         self.process = process
         self.target = target
@@ -72,7 +72,7 @@ class SimLink:
 class SimPeers:
     """The links of one process; `runtime/host.py`'s Peers."""
 
-    def __init__(self, transport: "Transport", process: Process[Any]) -> None:
+    def __init__(self, transport: Transport, process: Process[Any]) -> None:
         self._transport = transport
         self._process = process
         self.links: dict[str, SimLink] = {}

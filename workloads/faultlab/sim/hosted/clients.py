@@ -66,7 +66,7 @@ class _Operation:
 class _ReplySlot(NamedTuple):
     """The destination of one member's reply to one operation."""
 
-    pool: "ClientPool"
+    pool: ClientPool
     operation: _Operation
     member: str
 

@@ -230,7 +230,7 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
         return {name: text for name, text in facts.items() if text}
 
     @classmethod
-    def of(cls, seed: int, rule: str | None, settings: Mapping[str, Any] | None = None) -> "HostedCase":
+    def of(cls, seed: int, rule: str | None, settings: Mapping[str, Any] | None = None) -> HostedCase:
         """Returns the run of a seed, with `settings` fixed. Raises ValueError for bad settings or members."""
         streams = RandomStreams(seed)
         options = _draw_options(cls.simulated, streams.options, rule, settings or {})

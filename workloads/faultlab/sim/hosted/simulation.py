@@ -48,7 +48,7 @@ class _ObservedStorage(Storage):
 
     min_log_bytes = 2048
 
-    def __init__(self, simulation: "HostedSimulation", member: str, new_uuid: str) -> None:
+    def __init__(self, simulation: HostedSimulation, member: str, new_uuid: str) -> None:
         super().__init__(simulation.machines[member].files, _DATA / member, simulation.system, new_uuid)
         self._simulation = simulation
         self._member = member

@@ -21,7 +21,7 @@ class Signed(msgspec.Struct, frozen=True, array_like=True):
     member: str
     prepared_in: int = NEVER
     """The last view in which the member was prepared, with `value`. Only a VIEW-CHANGE has one."""
-    proof: "tuple[Signed, ...]" = ()
+    proof: tuple[Signed, ...] = ()
     """The quorum that justifies it: PREPAREs for a VIEW-CHANGE, VIEW-CHANGEs for a later PRE-PREPARE."""
     signature: bytes = b""
 

@@ -54,7 +54,7 @@ class KeyKnowledge(NamedTuple):
     timestamp: int = 0
     values: frozenset[bytes] = frozenset()
 
-    def merge(self, other: "KeyKnowledge") -> "KeyKnowledge":
+    def merge(self, other: KeyKnowledge) -> KeyKnowledge:
         """Returns the later of the two timestamps with the union of the values."""
         return KeyKnowledge(max(self.timestamp, other.timestamp), self.values | other.values)
 

@@ -50,7 +50,7 @@ class Record(msgspec.Struct, frozen=True, array_like=True):
         """The latest version's timestamp, or 0 for an empty record."""
         return self.versions[-1].timestamp if self.versions else 0
 
-    def merge(self, other: "Record") -> "Record":
+    def merge(self, other: Record) -> Record:
         """Combines two replicas' records, and keeps the versions that neither has replaced.
 
         Neither the order of merges nor a repeated one changes the result. That is why replicas converge,
@@ -71,7 +71,7 @@ class Record(msgspec.Struct, frozen=True, array_like=True):
         """Returns whether this record has seen the version and dropped it because of a later write."""
         return version.counter <= self.clock.get(version.actor, 0) and version not in self.versions
 
-    def update(self, context: Clock, actor: str, timestamp: int, value: bytes | None) -> "Record":
+    def update(self, context: Clock, actor: str, timestamp: int, value: bytes | None) -> Record:
         """Adds a version that replaces those which `context` covers: the ones that its writer had read.
 
         This record must have seen all of the actor's earlier dots, because the new clock claims so.

@@ -7,7 +7,7 @@ import random
 import time
 from collections.abc import Coroutine, Mapping
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 import psycopg
@@ -33,8 +33,6 @@ log = logging.getLogger("faultlab.postgres")
 TICK_S: Final = 0.1
 _CHANNEL: Final = 1
 _LINK_HEARTBEAT_S: Final = 0.5
-
-ResultT = TypeVar("ResultT")
 
 
 class FailoverAgentMember:
@@ -130,7 +128,7 @@ class FailoverAgentMember:
         for link in self._transport.links.values():
             link.send_urgent(_CHANNEL, report)
 
-    async def _call_server(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
+    async def _call_server[ResultT](self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
         """Runs a call to the server, and returns its result, or None if the server fails or is too slow.
 
         A slow call is left to end before the next begins, because a cancelled one could still take effect
@@ -143,7 +141,7 @@ class FailoverAgentMember:
         await asyncio.wait([task], timeout=self._step_timeout_s)
         return task.result() if task.done() else None
 
-    async def _log_failure_of(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
+    async def _log_failure_of[ResultT](self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
         """Awaits a call to the server. On an error, returns None and logs it unless it is a repeat."""
         try:
             return await call

@@ -88,7 +88,7 @@ class LocalServer:
         """The program's version, from the line `postgres (PostgreSQL) 18.6 ...`; empty before its start."""
         try:
             return self._version_file.read_text().split()[2]
-        except (OSError, IndexError):
+        except OSError, IndexError:
             return ""
 
     def grant(self, seconds: float) -> None:

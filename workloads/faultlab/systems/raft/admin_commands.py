@@ -4,7 +4,7 @@ import asyncio
 import hashlib
 import hmac
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -26,7 +26,6 @@ if TYPE_CHECKING:  # Not imported at run time, because aiohttp is slow to load (
 
 _POLL_S = 0.002
 _COMMIT_WAIT_S = 1.0
-_T = TypeVar("_T")
 
 
 def compute_admin_token(cluster: str, key: bytes) -> str:
@@ -135,7 +134,7 @@ async def _wait_until(condition: Callable[[], bool], timeout_s: float) -> None:
         await asyncio.sleep(_POLL_S)
 
 
-def decode_body(body: bytes, kind: type[_T]) -> _T:
+def decode_body[T](body: bytes, kind: type[T]) -> T:
     """Decodes the JSON body of an admin command. Raises ValueError."""
     try:
         return msgspec.json.decode(body, type=kind)

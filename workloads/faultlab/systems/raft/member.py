@@ -200,7 +200,7 @@ class RaftMember(MemberShell):
         """Returns why the member is not ready, or None if it is."""
         return explain_not_ready(self._node, self._replay_until)
 
-    def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+    def collect_own_metrics(self) -> tuple[Numbers, Numbers, LabelledNumbers]:
         """Returns the node's gauges, its counters with those of access control, and no labelled counters."""
         access = self._resp.access
         counters = {

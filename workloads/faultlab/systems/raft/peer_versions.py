@@ -46,7 +46,7 @@ class PeerVersions:
         self._get_known_peers = get_known_peers
         try:
             self._versions = msgspec.json.decode(files.read(self._path), type=dict[NodeId, int])
-        except (OSError, ValueError, msgspec.MsgspecError):
+        except OSError, ValueError, msgspec.MsgspecError:
             self._versions = {}
 
     def record(self, peer: NodeId, version: int) -> None:

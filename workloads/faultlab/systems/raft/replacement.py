@@ -147,7 +147,7 @@ class _AdminClient:
                     reason = json.loads(response_body).get("error", status_code)
                     raise NotReplaced(f"{peer.name} refuses: {reason}")
                 return msgspec.json.decode(response_body, type=MembershipReply)
-            except (ValueError, AttributeError, msgspec.MsgspecError):
+            except ValueError, AttributeError, msgspec.MsgspecError:
                 self._non_members.add(_format_admin_address(peer))
         return None
 

@@ -7,9 +7,9 @@ them in its field `breakRule`.
 
 from collections.abc import Sequence
 from itertools import chain
-from typing import Literal, TypeAlias, TypeVar, get_args
+from typing import Literal, get_args
 
-CoreRule: TypeAlias = Literal[
+CoreRule = Literal[
     "staleReads",
     "commitWithoutMajority",
     "forgetVote",
@@ -45,7 +45,7 @@ CoreRule: TypeAlias = Literal[
 - `installKeepsLog` (thesis, 5.3): a log that contradicts an installed snapshot stays behind it.
 """
 
-Rule: TypeAlias = (
+Rule = (
     CoreRule
     | Literal["ackBeforeSync", "reviveEmpty"]
     | Literal["forgetSession", "snapshotWithoutSessions", "expireByOwnClock"]
@@ -54,7 +54,6 @@ Rule: TypeAlias = (
 """All rules: those of the core, the node, the sessions and the storage."""
 
 RULES: tuple[Rule, ...] = tuple(chain.from_iterable(map(get_args, get_args(Rule))))
-_AnyRule = TypeVar("_AnyRule", bound=str)
 
 
 def parse_rule(name: str | None) -> Rule | None:
@@ -62,7 +61,7 @@ def parse_rule(name: str | None) -> Rule | None:
     return find_rule(name, RULES)
 
 
-def find_rule(name: str | None, rules: Sequence[_AnyRule]) -> _AnyRule | None:
+def find_rule[AnyRule: str](name: str | None, rules: Sequence[AnyRule]) -> AnyRule | None:
     """Returns the one of `rules` with this name, or None for None; raises ValueError for an unknown name."""
     if name is None:
         return None

@@ -206,7 +206,7 @@ class ShardMember(MemberShell):
         """Returns why the process is not ready, or None if it is."""
         return explain_not_ready(self._node)
 
-    def collect_own_metrics(self) -> "tuple[Numbers, Numbers, LabelledNumbers]":
+    def collect_own_metrics(self) -> tuple[Numbers, Numbers, LabelledNumbers]:
         """Returns gauges for groups, keys, map and log, the counter of syncs, and no labelled counters."""
         groups = self._node.groups.values()
         gauges = {

@@ -23,7 +23,7 @@ class _Wait:
     timeout_ms: int | None
     task: Task | None = None
 
-    def __await__(self) -> Generator["_Wait", Any, Any]:
+    def __await__(self) -> Generator[_Wait, Any, Any]:
         return (yield self)
 
 

@@ -45,7 +45,7 @@ class _NarratedWork(WorkLog):
 
 
 class _NarratedMember(shop.Member):
-    stage: "ShopStage"
+    stage: ShopStage
 
     def step(self, message: protocol.Message) -> None:
         """Handles a message, after showing it to the narrator if it is the result of a call."""

@@ -153,7 +153,7 @@ class _History:
         while more := _join(self.causal, self.causal) - self.causal:
             self.causal |= more
 
-    def step_by_step(self) -> "_History":
+    def step_by_step(self) -> _History:
         steps = [(t, step) for t in self.all for step in self.txns[t].steps]
         return _History([self.txns[t]._replace(steps=[step]) for t, step in steps], [t for t, _ in steps])
 

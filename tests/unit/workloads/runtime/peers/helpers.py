@@ -83,7 +83,7 @@ class Stranger:
         self._read: list[tuple[int, bytes]] = []
 
     @classmethod
-    async def connect(cls, port: int) -> "Stranger":
+    async def connect(cls, port: int) -> Stranger:
         return cls(*await asyncio.open_connection("127.0.0.1", port))
 
     async def answer(self) -> tuple[int, bytes]:

@@ -133,7 +133,7 @@ def test_each_word_of_the_handshake_is_covered_by_the_proofs() -> None:
             proof = one.received(*payload(flip(challenge, at if who == "challenge" else None)))
             assert proof is not None
             other.received(*payload(flip(proof, at if who == "proof" else None)))
-        except (Refusal, RefusedByPeer):
+        except Refusal, RefusedByPeer:
             assert other.peer is None
             continue
         assert (

@@ -41,7 +41,7 @@ class Client:
         self._socket = socket.create_connection(("127.0.0.1", port), timeout=timeout_s)
         self._reader = hiredis.Reader()
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Client:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -248,7 +248,7 @@ class Cluster:
         [index] = wait_for("a leader whom all follow", agreed, deadline_s)
         return int(index)
 
-    def writers(self, members: Sequence[int], count: int = 4, value: str = "") -> "Writers":
+    def writers(self, members: Sequence[int], count: int = 4, value: str = "") -> Writers:
         return Writers(self, members, count, value)
 
     def client(self, index: int, timeout_s: float = MAX_WAIT_S) -> Client:
@@ -266,7 +266,7 @@ class Writers:
         self.errors: list[str] = []
         self._threads = [threading.Thread(target=self._run, args=(n,), daemon=True) for n in range(count)]
 
-    def __enter__(self) -> "Writers":
+    def __enter__(self) -> Writers:
         for thread in self._threads:
             thread.start()
         return self

@@ -33,7 +33,7 @@ MakeCluster = Callable[..., "Cluster"]
 
 @pytest.mark.parametrize("protocol", [2, 3])
 @pytest.mark.parametrize("member", [0, 1, 2])
-def test_redis_py_works_on_every_member(shared_cluster: "Cluster", protocol: int, member: int) -> None:
+def test_redis_py_works_on_every_member(shared_cluster: Cluster, protocol: int, member: int) -> None:
     port = shared_cluster.client_ports[member]
     with redis.Redis(port=port, protocol=protocol, retry=Retry(NoBackoff(), 0)) as client:
         assert client.ping()
@@ -60,7 +60,7 @@ def test_redis_py_works_on_every_member(shared_cluster: "Cluster", protocol: int
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
-def test_redis_pys_transactions_work_on_every_member(shared_cluster: "Cluster", protocol: int) -> None:
+def test_redis_pys_transactions_work_on_every_member(shared_cluster: Cluster, protocol: int) -> None:
     """The pipelines of redis-py are transactions by default."""
     clients = [redis.Redis(port=p, protocol=protocol) for p in shared_cluster.client_ports[:3]]
     clients[0].delete("n", "l")
@@ -72,7 +72,7 @@ def test_redis_pys_transactions_work_on_every_member(shared_cluster: "Cluster", 
             client.pipeline().incr("n").execute_command("NONSENSE").execute()
     assert (clients[0].get("n"), clients[0].llen("l")) == (b"3", 3)
 
-    def raise_by_one(client: "redis.Redis") -> None:
+    def raise_by_one(client: redis.Redis) -> None:
         def change(pipeline: Any) -> None:
             before = int(pipeline.get("n"))
             pipeline.multi()
@@ -88,14 +88,14 @@ def test_redis_pys_transactions_work_on_every_member(shared_cluster: "Cluster", 
         client.close()
 
 
-def test_what_one_member_acknowledged_every_member_reads(shared_cluster: "Cluster") -> None:
+def test_what_one_member_acknowledged_every_member_reads(shared_cluster: Cluster) -> None:
     clients = [shared_cluster.client(index) for index in range(3)]
     for number in range(60):
         assert clients[number % 3].ask("SET", "shared", str(number)) == b"OK"
         assert clients[(number + 1) % 3].ask("GET", "shared") == b"%d" % number
 
 
-def test_meta_names_the_leader_and_its_term_on_every_member(shared_cluster: "Cluster") -> None:
+def test_meta_names_the_leader_and_its_term_on_every_member(shared_cluster: Cluster) -> None:
     leader = shared_cluster.leader()
     answered_by = [f"demo-{leader}".encode(), shared_cluster.status(leader)["term"]]
     for index in range(3):
@@ -106,7 +106,7 @@ def test_meta_names_the_leader_and_its_term_on_every_member(shared_cluster: "Clu
             assert client.ask("CAS", "m", "0", "2") == [0, answered_by]
 
 
-def test_the_lab_sees_status_readiness_events_and_metrics(shared_cluster: "Cluster") -> None:
+def test_the_lab_sees_status_readiness_events_and_metrics(shared_cluster: Cluster) -> None:
     leader = shared_cluster.leader()
     with shared_cluster.client(0) as client:
         for number in range(200):
@@ -138,7 +138,7 @@ def test_the_lab_sees_status_readiness_events_and_metrics(shared_cluster: "Clust
 
 
 def test_keys_and_values_over_the_limit_are_refused_and_the_connection_goes_on(
-    shared_cluster: "Cluster",
+    shared_cluster: Cluster,
 ) -> None:
     for index in range(3):
         with shared_cluster.client(index) as client:
@@ -149,7 +149,7 @@ def test_keys_and_values_over_the_limit_are_refused_and_the_connection_goes_on(
             assert client.ask("DEL", b"k" * MAX_KEY_BYTES) == 1
 
 
-def test_a_request_over_the_limit_closes_the_connection_with_an_error(shared_cluster: "Cluster") -> None:
+def test_a_request_over_the_limit_closes_the_connection_with_an_error(shared_cluster: Cluster) -> None:
     with shared_cluster.client(0) as client, pytest.raises((ConnectionError, hiredis.ReplyError)):
         raise client.ask("SET", b"k", b"v" * 20_000_000)
 
@@ -162,7 +162,7 @@ def test_a_request_over_the_limit_closes_the_connection_with_an_error(shared_clu
     st.integers(0, 1),
 )
 def test_garbage_on_any_port_leaves_the_member_serving(
-    shared_cluster: "Cluster", chunks: list[bytes], which: int
+    shared_cluster: Cluster, chunks: list[bytes], which: int
 ) -> None:
     port = (shared_cluster.client_ports, shared_cluster.peer_ports)[which][0]
     with socket.create_connection(("127.0.0.1", port), timeout=MAX_WAIT_S) as sock:
@@ -176,7 +176,7 @@ def test_garbage_on_any_port_leaves_the_member_serving(
 
 
 @pytest.mark.skipif(shutil.which("redis-cli") is None, reason="redis-cli is not installed")
-def test_redis_cli_works(shared_cluster: "Cluster") -> None:
+def test_redis_cli_works(shared_cluster: Cluster) -> None:
     def cli(*args: str) -> str:
         port = str(shared_cluster.client_ports[1])
         return subprocess.run(
@@ -190,7 +190,7 @@ def test_redis_cli_works(shared_cluster: "Cluster") -> None:
 
 
 @pytest.mark.skipif(shutil.which("redis-benchmark") is None, reason="redis-benchmark is not installed")
-def test_redis_benchmark_works(shared_cluster: "Cluster") -> None:
+def test_redis_benchmark_works(shared_cluster: Cluster) -> None:
     port = str(shared_cluster.client_ports[0])
     command = [
         "redis-benchmark",

@@ -103,7 +103,7 @@ class Load:
                 ["--config", path, "--listen", "127.0.0.1", "--port", str(port)], log, log
             )
 
-    def __enter__(self) -> "Load":
+    def __enter__(self) -> Load:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -135,7 +135,7 @@ def counted(events: list[Event]) -> Counter[str]:
 
 @pytest.mark.parametrize("sessions", [True, False])
 def test_lost_answers_are_retried_and_applied_once_or_without_sessions_twice_which_the_checker_finds(
-    tmp_path: Path, shared_cluster: "Cluster", unused_tcp_port: int, sessions: bool
+    tmp_path: Path, shared_cluster: Cluster, unused_tcp_port: int, sessions: bool
 ) -> None:
     with losing_answers(shared_cluster.client_ports[0], 7) as port:
         ports = [port, *shared_cluster.client_ports[1:3]]

@@ -25,13 +25,13 @@ if TYPE_CHECKING:
 MakeCluster = Callable[..., "Cluster"]
 
 
-def ended(cluster: "Cluster", index: int) -> int:
+def ended(cluster: Cluster, index: int) -> int:
     """Waits for the member to exit, and returns its exit code."""
     code = cluster.processes.pop(index).wait(20)
     return int(code)
 
 
-def lose_data(cluster: "Cluster", index: int) -> None:
+def lose_data(cluster: Cluster, index: int) -> None:
     cluster.kill(index)
     shutil.rmtree(cluster.data_dir(index))
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 MakeCluster = Callable[..., "Cluster"]
 
 
-def voters(cluster: "Cluster", index: int) -> list[str]:
+def voters(cluster: Cluster, index: int) -> list[str]:
     configuration = cluster.status(index)["configuration"]
     assert not configuration["outgoing"]
     return sorted(member["name"] for member in configuration["voters"])
@@ -77,7 +77,7 @@ def test_a_member_added_twice_gets_another_id_which_removes_the_data_of_the_firs
     cluster.change_members([0])
 
 
-def test_who_does_not_lead_says_who_does(shared_cluster: "Cluster") -> None:
+def test_who_does_not_lead_says_who_does(shared_cluster: Cluster) -> None:
     cluster = shared_cluster
     leader = cluster.leader()
     follower = (leader + 1) % 3
@@ -127,7 +127,7 @@ def test_a_removed_member_says_so_and_disturbs_nobody(make_cluster: MakeCluster)
     ],
 )
 def test_orders_that_make_no_sense_are_refused(
-    shared_cluster: "Cluster", path: str, document: dict[str, object]
+    shared_cluster: Cluster, path: str, document: dict[str, object]
 ) -> None:
     status, answer = shared_cluster.post(shared_cluster.leader(), path, document)
     assert status == 400

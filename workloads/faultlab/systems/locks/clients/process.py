@@ -136,7 +136,7 @@ class LockClientsProcess:
             environment.events.request.add_listener(self._reporter.add_request)
             threading.Thread(target=self._reporter.run, name="reporter", daemon=True).start()
 
-    def _run_user(self, user: "User") -> None:
+    def _run_user(self, user: User) -> None:
         """Runs a Locust user. When a run finishes, the last user waits until the reports are delivered."""
         try:
             user.run()
@@ -215,7 +215,7 @@ class LockClientsProcess:
         from aiohttp import web
 
         @web.middleware
-        async def require_token(request: web.Request, handler: "Handler") -> web.StreamResponse:
+        async def require_token(request: web.Request, handler: Handler) -> web.StreamResponse:
             if not may_serve(request.path, request.headers.get("Authorization", "")):
                 raise web.HTTPForbidden(text=REFUSAL)
             return await handler(request)
@@ -231,13 +231,13 @@ class LockClientsProcess:
         except OSError as error:
             raise ListenError(f"cannot listen on port {self._ports[1]}: {error.strerror}") from error
 
-    async def _load_status(self, _request: "web.Request") -> "web.Response":
+    async def _load_status(self, _request: web.Request) -> web.Response:
         """Answers an HTTP request with the status of the load as JSON."""
         from aiohttp import web
 
         return web.Response(body=msgspec.json.encode(self.load_status()), content_type="application/json")
 
-    async def _finish(self, _request: "web.Request") -> "web.Response":
+    async def _finish(self, _request: web.Request) -> web.Response:
         """Tells the clients to stop because the run is finishing, and answers 202 without waiting."""
         from aiohttp import web
 
@@ -245,7 +245,7 @@ class LockClientsProcess:
         self._stopping.set()
         return web.Response(status=202, text="{}")
 
-    async def _handle_excerpt(self, request: "web.Request") -> "web.Response":
+    async def _handle_excerpt(self, request: web.Request) -> web.Response:
         """Answers with an `Excerpt` of the history from the byte `offset` on. All events are late ones."""
         from aiohttp import web
 

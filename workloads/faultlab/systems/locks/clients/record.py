@@ -45,7 +45,7 @@ class Recorder:
         self._ended = 0
         self._lock = threading.Lock()
 
-    def begin(self, client: int, f: str, value: Any = None, at: float | None = None) -> "Attempt":
+    def begin(self, client: int, f: str, value: Any = None, at: float | None = None) -> Attempt:
         """Records an invocation, and returns the attempt whose `end` records the outcome.
 
         The time is now, or the earlier `time.monotonic()` value `at`.
@@ -59,7 +59,7 @@ class Recorder:
             self._add(process, "invoke", f, value, attempt.began_ns, None)
         return attempt
 
-    def end(self, attempt: "Attempt", outcome: EventType, value: Any, at_ns: int, error: str | None) -> None:
+    def end(self, attempt: Attempt, outcome: EventType, value: Any, at_ns: int, error: str | None) -> None:
         """Records an attempt's outcome and updates the statistics.
 
         Called by `Attempt.end`. After an unknown outcome, the client continues as a new process of the

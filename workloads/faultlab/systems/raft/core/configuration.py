@@ -8,13 +8,13 @@ The id of a member of the first configuration is its name. A member that joins l
 where N is the index of the entry that added it. So a member that lost its data comes back under a new id.
 """
 
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import msgspec
 
 from faultlab.systems.raft.errors import MalformedMessage
 
-NodeId: TypeAlias = str
+NodeId = str
 """`demo-0` or `demo-0#1234`: identifies one incarnation of a member's data."""
 
 
@@ -50,7 +50,7 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
         """Returns whether the member is a voter, in either half of a joint configuration."""
         return node in self.voters or node in self.outgoing
 
-    def step_toward(self, target: "Configuration") -> "Configuration":
+    def step_toward(self, target: Configuration) -> Configuration:
         """Returns the next configuration on the way to `target`.
 
         That is `target` itself if the voters stay the same, and otherwise the joint configuration.
@@ -61,7 +61,7 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
             target.voters, self.voters, target.learners, {**self.addresses, **target.addresses}
         )
 
-    def leave_joint(self) -> "Configuration":
+    def leave_joint(self) -> Configuration:
         """Returns the configuration that ends joint consensus (C_new), without the outgoing voters and the
         addresses of those that leave.
         """

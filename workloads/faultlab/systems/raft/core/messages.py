@@ -6,7 +6,7 @@ A new field goes at the end and has a default, so that older members can ignore 
 """
 
 from enum import IntEnum
-from typing import Annotated, TypeAlias
+from typing import Annotated
 
 import msgspec
 
@@ -14,7 +14,7 @@ from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.core.configuration import NodeId as NodeId
 from faultlab.systems.raft.errors import MalformedMessage
 
-Number: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+Number = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 """A term, index or size. Larger values from a peer are rejected, so that adding one cannot overflow."""
 
 
@@ -208,7 +208,7 @@ class ReadIndexResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, 
     index: Number
 
 
-Message: TypeAlias = (
+Message = (
     VoteRequest
     | VoteResponse
     | Append

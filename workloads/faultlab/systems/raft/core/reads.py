@@ -7,21 +7,19 @@ a time, so under load each round serves all the reads that arrived during the pr
 """
 
 import random
-from typing import Generic, TypeAlias, TypeVar
 
 from faultlab.systems.raft.core.messages import NodeId, ReadIndexRequest, ReadIndexResponse
 from faultlab.systems.raft.core.state import State
 from faultlab.systems.raft.errors import Busy
 
-Requester: TypeAlias = int | tuple[NodeId, int]
+type Requester = int | tuple[NodeId, int]
 """The origin of a read: a local context, or a follower and its request number."""
 
-_Read = TypeVar("_Read")
 
 _FIRST_NUMBER_BITS = 61
 
 
-class ReadRounds(Generic[_Read]):
+class ReadRounds[Read]:
     """The reads that wait for the next round, and the reads of the round in flight."""
 
     __slots__ = ("_in_round", "_limit", "_waiting", "can_start", "in_flight", "index", "number")
@@ -36,10 +34,10 @@ class ReadRounds(Generic[_Read]):
         self.can_start = False
         """Whether reads are queued and no round is in flight."""
         self._limit = limit
-        self._waiting: list[_Read] = []
-        self._in_round: list[_Read] = []
+        self._waiting: list[Read] = []
+        self._in_round: list[Read] = []
 
-    def enqueue(self, read: _Read) -> None:
+    def enqueue(self, read: Read) -> None:
         """Queues a read for the next round; raises Busy at the limit."""
         if len(self._waiting) + len(self._in_round) >= self._limit:
             raise Busy(f"{self._limit} reads wait for the leader to be confirmed; try again later")
@@ -55,7 +53,7 @@ class ReadRounds(Generic[_Read]):
         self.in_flight = bool(self._in_round)
         self.can_start = False
 
-    def confirm(self, number: int) -> list[_Read]:
+    def confirm(self, number: int) -> list[Read]:
         """Ends the round in flight and returns its reads, if its number is at most `number`; otherwise
         returns an empty list.
         """
@@ -67,7 +65,7 @@ class ReadRounds(Generic[_Read]):
         self.can_start = bool(self._waiting)
         return confirmed
 
-    def abandon(self) -> list[_Read]:
+    def abandon(self) -> list[Read]:
         """Removes and returns all pending reads, both those of the round in flight and the queued ones."""
         abandoned = self._in_round + self._waiting
         self._in_round = []

@@ -1,6 +1,6 @@
 """The core's output to its host: a batch of work, and events for observers."""
 
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
@@ -15,7 +15,7 @@ from faultlab.systems.raft.core.messages import (
     SnapshotMeta,
 )
 
-CoreEventType: TypeAlias = Literal[
+CoreEventType = Literal[
     "RoleChanged",
     "LeaderLost",
     "ElectionStarted",

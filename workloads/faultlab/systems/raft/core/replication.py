@@ -9,7 +9,6 @@ heartbeat; no message is sent for that alone.
 import contextlib
 from collections.abc import Callable, Collection, Iterable
 from operator import attrgetter
-from typing import TypeAlias
 
 from faultlab.systems.raft.core import reads, snapshots
 from faultlab.systems.raft.core.configuration import Configuration, encode_configuration
@@ -37,7 +36,7 @@ from faultlab.systems.raft.errors import Busy, MalformedMessage
 
 _round = attrgetter("round")
 
-FollowerMessage: TypeAlias = AppendResponse | HeartbeatResponse | SnapshotResponse | ReadIndexRequest
+FollowerMessage = AppendResponse | HeartbeatResponse | SnapshotResponse | ReadIndexRequest
 
 
 def next_commit(commit: int, replicated: int, term_of: Callable[[int], int], current_term: int) -> int:

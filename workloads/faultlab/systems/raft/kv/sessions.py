@@ -150,7 +150,7 @@ class Sessions:
 
     def look_up(
         self, session_id: int, user: str, number: int, fingerprint: Fingerprint
-    ) -> "Result | NewRequest":
+    ) -> Result | NewRequest:
         """Returns the request's cached reply, an error reply, or NEW_REQUEST.
 
         Marks the session as used, but only if it belongs to this user.

@@ -6,7 +6,7 @@ once. If no reply arrives, a write gets `-UNKNOWN` because the leader may have p
 """
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -32,7 +32,7 @@ _LOST_WRITE = error_line(
 _LOST_READ = error_line("NOTLEADER the leader was lost before it answered the read; nothing happened")
 
 Request = tuple[Kind, bytes, Slot]
-_ReplyTuple: TypeAlias = tuple[int, Result, int | None] | tuple[int, Result, int | None, str]
+type _ReplyTuple = tuple[int, Result, int | None] | tuple[int, Result, int | None, str]
 """The tuple form in which a `_Reply` is sent."""
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -142,7 +142,7 @@ class _RemoteSlot:
 
     __slots__ = ("_peer", "_receiver", "_request_id")
 
-    def __init__(self, receiver: "ForwardReceiver", peer: str, request_id: int) -> None:
+    def __init__(self, receiver: ForwardReceiver, peer: str, request_id: int) -> None:
         self._receiver = receiver
         self._peer = peer
         self._request_id = request_id

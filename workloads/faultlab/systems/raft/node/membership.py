@@ -17,7 +17,6 @@ leader can continue a change that another leader began. Each step waits until th
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Set
-from typing import TypeAlias
 
 import msgspec
 
@@ -58,7 +57,7 @@ class Reached(msgspec.Struct, frozen=True):
     """The configuration matches the goal."""
 
 
-Step: TypeAlias = Propose | HandOver | Wait | Reached
+type Step = Propose | HandOver | Wait | Reached
 
 
 class Goal(msgspec.Struct, frozen=True):
@@ -68,7 +67,7 @@ class Goal(msgspec.Struct, frozen=True):
     replace: frozenset[NodeId]
 
     @classmethod
-    def from_request(cls, request: MembershipRequest) -> "Goal":
+    def from_request(cls, request: MembershipRequest) -> Goal:
         """Builds a goal; raises ValueError for an invalid set of members or an address that cannot be
         dialled.
 

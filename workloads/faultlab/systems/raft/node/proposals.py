@@ -32,7 +32,7 @@ class Proposal(msgspec.Struct, gc=False):
     term: int
     slot: Slot
     deadline_s: float
-    older: "Proposal | None" = None
+    older: Proposal | None = None
 
 
 class Proposals:

@@ -56,7 +56,7 @@ class Attempt:
 
     __slots__ = ("_client", "_machine", "_number")
 
-    def __init__(self, client: "Client", number: int, machine: str) -> None:
+    def __init__(self, client: Client, number: int, machine: str) -> None:
         self._client = client
         self._number = number
         self._machine = machine
@@ -70,7 +70,7 @@ class Attempt:
 class Client:
     """One simulated client."""
 
-    def __init__(self, pool: "ClientPool", number: int, session: bool) -> None:
+    def __init__(self, pool: ClientPool, number: int, session: bool) -> None:
         self._pool = pool
         self._number = number
         self._uses_session = session
@@ -248,7 +248,7 @@ class ClientPool:
         machines: Callable[[], Sequence[str]],
         submit: Submit,
         recorder: TraceRecorder,
-        listener: "ClientListener",
+        listener: ClientListener,
     ) -> None:
         """Creates the clients, which `start` sets going.
 

@@ -107,7 +107,7 @@ class WritePosition(NamedTuple):
     previous: int
     salt: int
 
-    def after(self, header: GroupHeader) -> "WritePosition":
+    def after(self, header: GroupHeader) -> WritePosition:
         """Returns the position that follows the group with this header."""
         return WritePosition(self.segment, header.end, header.number + 1, header.crc, self.salt)
 

@@ -7,7 +7,7 @@ see a half-written group or a dropped segment, so a problem is reported only if 
 import time
 from collections import deque
 from pathlib import Path
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
@@ -21,7 +21,7 @@ from .errors import DamagedLog, ForeignLog
 from .recovery import Group, LogReader, Replay, Segment, read_segment_start
 from .snapshots import read_meta, verify
 
-State: TypeAlias = Literal["ok", "torn", "damaged"]
+type State = Literal["ok", "torn", "damaged"]
 
 MAX_ATTEMPTS = 20
 PAUSE_S = 0.15

@@ -16,7 +16,7 @@ One case is undetectable: the last group was synced, and afterwards the disk zer
 cut. That is classified as torn (docs/contributing/raft-storage.md).
 """
 
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
@@ -30,7 +30,7 @@ from .groups import (
     read_header,
 )
 
-Verdict: TypeAlias = Literal["clean", "torn", "damaged"]
+type Verdict = Literal["clean", "torn", "damaged"]
 
 MAX_STRAY_BYTES = 4
 """The first sector of a group has more non-zero bytes than this, even if some bits have flipped."""

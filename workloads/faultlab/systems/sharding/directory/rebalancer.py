@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 import msgspec
 
@@ -36,7 +36,7 @@ from faultlab.systems.sharding.mitigator.policy import find_corrections
 from faultlab.systems.sharding.placement.plan import rebalance
 from faultlab.systems.sharding.placement.shard_map import Scattered, ShardId, ShardMap
 
-SpotKey: TypeAlias = tuple[HotSpotKind, str]
+type SpotKey = tuple[HotSpotKind, str]
 """Identifies a hot spot by its kind and its label."""
 
 INTERVAL_S = 0.5

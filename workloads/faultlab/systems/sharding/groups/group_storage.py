@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeAlias
 
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.files import FileSystem
@@ -14,7 +13,7 @@ from faultlab.systems.raft.storage.store import Storage
 from ..placement.shard_map import GroupId
 from .ledger import GroupState, GroupWrite
 
-Sync: TypeAlias = Callable[[GroupWrite | None, Callable[[], None]], None]
+type Sync = Callable[[GroupWrite | None, Callable[[], None]], None]
 """Makes a group's writes durable, and then calls the callback."""
 
 _ENTRY_BYTES = 24

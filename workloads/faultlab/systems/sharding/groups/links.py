@@ -54,7 +54,7 @@ class GroupLinks:
         self._scheduler = scheduler
         self._outboxes: dict[str, _Outbox] = {}
 
-    def peers_for(self, group: GroupId, sender: NodeId) -> "GroupPeers":
+    def peers_for(self, group: GroupId, sender: NodeId) -> GroupPeers:
         """Returns a group's view of its peers."""
         return GroupPeers(_LinksById(partial(GroupLink, self, group, sender)))
 

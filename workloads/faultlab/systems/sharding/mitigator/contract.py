@@ -7,7 +7,7 @@ decisions. The directory applies them in the mode "act", and only reports them i
 All loads are rates per second.
 """
 
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import msgspec
 
@@ -116,7 +116,7 @@ class DropRule(NamedTuple):
     rule: KeyRule
 
 
-Action: TypeAlias = TransferLeadership | MoveShard | SplitShard | MergeShard | SetReaders | SetRule | DropRule
+type Action = TransferLeadership | MoveShard | SplitShard | MergeShard | SetReaders | SetRule | DropRule
 
 
 def get_rule_key(rule: KeyRule) -> bytes:

@@ -8,12 +8,9 @@ tracked.
 
 from collections.abc import Hashable, Sequence
 from heapq import heappush, heapreplace
-from typing import Generic, TypeVar
-
-Item = TypeVar("Item", bound=Hashable)
 
 
-class SpaceSaving(Generic[Item]):
+class SpaceSaving[Item: Hashable]:
     """Approximate counts of the heaviest items of a stream, or of one segment of a stream."""
 
     def __init__(self, counters: int) -> None:
@@ -63,7 +60,7 @@ class SpaceSaving(Generic[Item]):
         return dict(self._counts)
 
 
-def merge_counts(segments: Sequence[SpaceSaving[Item]]) -> dict[Item, float]:
+def merge_counts[Item: Hashable](segments: Sequence[SpaceSaving[Item]]) -> dict[Item, float]:
     """Returns the counts over all segments of a stream, each at most N / `counters` too high."""
     floors = [segment.floor for segment in segments]
     total: dict[Item, float] = {}

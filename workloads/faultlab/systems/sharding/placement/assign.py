@@ -17,7 +17,6 @@ go to the best nodes.
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import permutations, product
-from typing import TypeAlias
 
 from faultlab.contract.sharding.spread import Spread
 
@@ -25,7 +24,7 @@ from .leaders import choose_leaders
 from .load_weights import LoadWeights
 from .shard_map import Node, ShardId, make_spread
 
-Placement: TypeAlias = dict[ShardId, tuple[str, ...]]
+type Placement = dict[ShardId, tuple[str, ...]]
 """The nodes of each shard, the leader first."""
 
 

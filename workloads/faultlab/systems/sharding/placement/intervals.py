@@ -7,7 +7,7 @@ same tokens are equal.
 from bisect import bisect_right
 from collections.abc import Iterable
 from itertools import chain
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 
 class Interval(NamedTuple):
@@ -21,7 +21,7 @@ class Interval(NamedTuple):
         return self.start <= token and (self.end is None or token < self.end)
 
 
-Intervals: TypeAlias = tuple[Interval, ...]
+Intervals = tuple[Interval, ...]
 
 NOTHING: Intervals = ()
 EVERYTHING: Intervals = (Interval(),)

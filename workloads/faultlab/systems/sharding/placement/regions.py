@@ -2,12 +2,11 @@
 
 from collections.abc import Sequence
 from itertools import pairwise
-from typing import TypeAlias
 
 from .intervals import Intervals
 from .shard_map import Region, ShardId
 
-Regions: TypeAlias = tuple[Region, ...]
+type Regions = tuple[Region, ...]
 
 
 def reassign_ranges(regions: Sequence[Region], ranges: Intervals, to: ShardId) -> Regions:

@@ -8,7 +8,7 @@ shard refuses keys that it does not own (store/ownership.py), and the sender the
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
@@ -22,9 +22,9 @@ from .space import HASHES, SLOT_TOKENS, SLOTS, TokenSpace, extract_hash_tag
 MAX_GROUPS = 64
 """The limit on a store's shards, including those that are being created."""
 
-ShardId: TypeAlias = int
+type ShardId = int
 """A shard's public number, which it keeps when it moves."""
-GroupId: TypeAlias = int
+type GroupId = int
 """The number of a Raft group; 0 is the directory.
 
 A group's nodes never change, and its number is never reused. A shard that moves to other nodes continues in a
@@ -138,7 +138,7 @@ class Scattered(msgspec.Struct, frozen=True, tag="scattered", omit_defaults=True
     """Whether the keys are refused until it is certain that none of them exists (directory/scattering.py)."""
 
 
-KeyRule: TypeAlias = SubSharded | Cached | Scattered
+type KeyRule = SubSharded | Cached | Scattered
 """A rule that changes how nodes handle some keys."""
 
 

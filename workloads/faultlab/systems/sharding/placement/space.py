@@ -10,14 +10,14 @@ import zlib
 from binascii import crc_hqx
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
 SLOTS = 16_384
 """The number of slots in Redis Cluster. A power of two."""
 
-HashName: TypeAlias = Literal["crc16", "crc32", "blake2b"]
+type HashName = Literal["crc16", "crc32", "blake2b"]
 
 _MASK = SLOTS - 1
 

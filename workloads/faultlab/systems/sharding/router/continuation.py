@@ -2,11 +2,9 @@
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from faultlab.runtime.resp.encoder import Result
-
-Item = TypeVar("Item")
 
 
 class CallbackSlot:
@@ -28,7 +26,7 @@ def is_error(result: Result) -> bool:
     return isinstance(result, str) and result.startswith("-")
 
 
-def gather(
+def gather[Item](
     items: Sequence[Item],
     send: Callable[[Item, Callable[[Any], None]], None],
     on_results: Callable[[list[Any]], None],

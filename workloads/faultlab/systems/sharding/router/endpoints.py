@@ -75,7 +75,7 @@ class RedirectingEndpoint(ClientEndpoint):
     Without it, a replica could serve a read ahead of a redirected write.
     """
 
-    def for_connection(self) -> "RedirectingEndpoint":
+    def for_connection(self) -> RedirectingEndpoint:
         """Returns a new endpoint, because READONLY is set per connection."""
         return RedirectingEndpoint(self._scatter_gather, self._info)
 

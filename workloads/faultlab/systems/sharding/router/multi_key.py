@@ -85,7 +85,7 @@ class _ShardSlot:
 
     __slots__ = ("_group", "_positions", "_request")
 
-    def __init__(self, request: "MultiKeyRequest", group: GroupId | None, position: list[int]) -> None:
+    def __init__(self, request: MultiKeyRequest, group: GroupId | None, position: list[int]) -> None:
         self._request = request
         self._group = group
         self._positions = position

@@ -69,7 +69,7 @@ class RoutedRequest:
 
     def __init__(
         self,
-        router: "Router",
+        router: Router,
         kind: Kind,
         command: bytes,
         key: bytes | None,

@@ -86,13 +86,13 @@ class Counters(msgspec.Struct, array_like=True):
         record = self.records[key]
         return f"{SPLIT}{key.hex()} {record.epoch} {record.parts} {_get_base(data, key)}"
 
-    def select(self, is_selected: Callable[[bytes], bool]) -> "Counters":
+    def select(self, is_selected: Callable[[bytes], bool]) -> Counters:
         """Returns the state with only the records whose names are selected."""
         return Counters(
             {name: kept for name, kept in self.records.items() if is_selected(name)}, self.min_epoch
         )
 
-    def merge(self, other: "Counters") -> None:
+    def merge(self, other: Counters) -> None:
         """Takes over the records that arrive with a move."""
         self.records.update(other.records)
         self.min_epoch = max(self.min_epoch, other.min_epoch)

@@ -8,7 +8,7 @@ target how far it has got, and continues from there.
 """
 
 from collections.abc import Callable
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import msgspec
 
@@ -44,7 +44,7 @@ MIN_RESEND_S = 0.25
 _TERM_SHIFT = 32
 """A batch number has the leader's term in its high bits, so that a later leader's batches rank higher."""
 
-OnReply: TypeAlias = Callable[[Result], None]
+type OnReply = Callable[[Result], None]
 
 
 class Pace(msgspec.Struct, frozen=True):

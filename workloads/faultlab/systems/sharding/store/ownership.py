@@ -12,7 +12,7 @@ A group takes part in one move at a time.
 """
 
 from collections.abc import Callable
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
@@ -21,7 +21,7 @@ from ..placement.shard_map import GroupId
 from ..placement.space import HASHES, SLOTS, TokenSpace, extract_hash_tag
 from .counters import Counters
 
-MoveOutcome: TypeAlias = Literal["gave", "kept", "took", "refused"]
+type MoveOutcome = Literal["gave", "kept", "took", "refused"]
 
 MAX_SETTLED = 256
 """The number of finished moves that are remembered, so that retries get the same reply."""

@@ -1,12 +1,10 @@
 """Deliberate bugs for teaching: guards that `break_rule` can switch off, one at a time."""
 
-from typing import Literal, TypeAlias, get_args
+from typing import Literal, get_args
 
 from faultlab.systems.raft.rules import find_rule
 
-Rule: TypeAlias = Literal[
-    "finishBeforeClose", "serveAnything", "reopenUnasked", "partsWithoutNumbers", "ignoreRecall"
-]
+Rule = Literal["finishBeforeClose", "serveAnything", "reopenUnasked", "partsWithoutNumbers", "ignoreRecall"]
 """Each removes one guard, and adds nothing:
 
 - `finishBeforeClose`: the target takes over the ranges while their source still serves them.

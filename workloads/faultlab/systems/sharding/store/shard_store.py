@@ -142,7 +142,7 @@ class ShardStore(KeyValueStore):
         if refusal is not None:
             return refusal
         if op == Step.PARTS:
-            return list[Result](map(self.ownership.counters.read_part, args[1::2], args[2::2]))
+            return list[Result](map(self.ownership.counters.read_part, args[1::2], args[2::2], strict=False))
         if op in _LISTINGS and self._has_foreign_keys:
             return self._list_owned_keys(args)
         return super().read(command)

@@ -19,7 +19,7 @@ Each step is idempotent, and returns the move's current state. The functions her
 
 from collections.abc import Sequence
 from enum import IntEnum, unique
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -76,7 +76,7 @@ CLIENT_STEPS = frozenset((Step.RANGE, Step.COUNT, Step.PARTS, Step.ADD))
 """The steps that serve a client's command, and so count against a node's capacity."""
 
 
-Item: TypeAlias = tuple[bytes, Any, int]
+type Item = tuple[bytes, Any, int]
 """A key, its value in plain types (None if it was deleted), and its deadline in log time (0 for none)."""
 
 _ARRAYS_END = 0xA0

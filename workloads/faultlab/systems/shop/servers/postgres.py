@@ -124,7 +124,7 @@ async def _transact(cursor: Cursor, transaction: Transaction) -> TransactionResu
     try:
         # Without BEGIN, the statements of one query are one transaction, which commits after the last.
         await cursor.execute(text if commits_at_once else f"BEGIN;{text}", values)
-    except (errors.LockNotAvailable, errors.DeadlockDetected):
+    except errors.LockNotAvailable, errors.DeadlockDetected:
         if not commits_at_once:
             await cursor.execute("ROLLBACK")
         return TransactionResult(LOCKED)

@@ -72,7 +72,7 @@ class RabbitMQ:
             self._drop(self._session)
         await asyncio.gather(*self._closing)
 
-    def _drop(self, session: "_Session") -> None:
+    def _drop(self, session: _Session) -> None:
         """Forgets a session and closes it in the background, unless it is no longer the current session."""
         if self._session is session:
             self._session = None
@@ -84,7 +84,7 @@ class RabbitMQ:
 class _Session:
     """The channels and the subscription of one connection."""
 
-    def __init__(self, connection: AbstractConnection, tags: "count[int]") -> None:
+    def __init__(self, connection: AbstractConnection, tags: count[int]) -> None:
         self._connection = connection
         self._tags = tags
         self._channels: dict[bool | None, AbstractChannel] = {}

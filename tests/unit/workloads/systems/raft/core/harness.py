@@ -34,7 +34,7 @@ class Host:
     Its snapshot file is the list of all entries applied, so that nothing that was chosen is ever forgotten.
     """
 
-    def __init__(self, cluster: "Cluster", name: str, bootstrap: Configuration) -> None:
+    def __init__(self, cluster: Cluster, name: str, bootstrap: Configuration) -> None:
         self.cluster = cluster
         self.name = name
         self.settings: dict[str, object] = {}
@@ -285,7 +285,7 @@ class Cluster:
     def propose(self, host: Host, *payloads: bytes) -> tuple[int, int] | None:
         try:
             position = host.raft.propose(list(payloads))
-        except (NotLeader, Busy):
+        except NotLeader, Busy:
             return None
         host.work()
         return position
@@ -294,7 +294,7 @@ class Cluster:
         """Requests a membership change, and returns whether it began."""
         try:
             host.raft.propose_configuration(Configuration(tuple(voters), (), tuple(learners)))
-        except (NotLeader, Busy):
+        except NotLeader, Busy:
             return False
         host.work()
         return True
@@ -305,7 +305,7 @@ class Cluster:
         self.reads[context] = (host.name, self.highest_applied)
         try:
             host.raft.read_index(context)
-        except (NotLeader, Busy):
+        except NotLeader, Busy:
             return None
         host.work()
         return context

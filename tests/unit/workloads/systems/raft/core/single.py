@@ -47,7 +47,7 @@ def make(
     voters: tuple[str, ...] = VOTERS,
     learners: tuple[str, ...] = (),
     seed: int = 0,
-    clock: "Clock | None" = None,
+    clock: Clock | None = None,
     **settings: object,
 ) -> Raft:
     """Member `a` with entries of these terms on its disk; pre-vote and check-quorum off unless asked for."""

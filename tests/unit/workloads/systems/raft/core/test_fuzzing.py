@@ -175,7 +175,7 @@ class Host:
                     core.compact(
                         SnapshotMeta(index, core._log.term(index), core.configuration_at(index), 10, 1), index
                     )
-        except (Busy, NotLeader, UnsuitableTarget, ValueError):
+        except Busy, NotLeader, UnsuitableTarget, ValueError:
             pass
 
     def handle(self) -> None:

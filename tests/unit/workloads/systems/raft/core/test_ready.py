@@ -227,7 +227,7 @@ def test_random_bytes_never_escape_as_another_error() -> None:
             raft = make(log=(1, 1, 2), term=3)
             try:
                 raft.step(message)
-            except (MalformedMessage, BadState):
+            except MalformedMessage, BadState:
                 continue
             while raft.has_ready():
                 raft.ready()

@@ -122,7 +122,7 @@ class TestSnapshots:
                 store = KeyValueStore()
                 try:
                     store.restore([bytes(damaged)])
-                except (BadState, NewerVersion):
+                except BadState, NewerVersion:
                     refused += 1
                     assert list(store.freeze().chunks()) == empty, f"byte {at} was half restored"
         assert refused

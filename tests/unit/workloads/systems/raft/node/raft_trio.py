@@ -71,7 +71,7 @@ class Disk:
 class Wire:
     """A link that delivers to a node of the same process, unless it is cut."""
 
-    def __init__(self, trio: "Trio", sender: str, to: str) -> None:
+    def __init__(self, trio: Trio, sender: str, to: str) -> None:
         self._trio, self._sender, self._to = trio, sender, to
         self.connected = True
 

@@ -26,13 +26,13 @@ MakeCluster = Callable[..., "Cluster"]
 KB = "x" * 1000
 
 
-def fill(client: "Client", prefix: str, count: int, value: str = KB) -> None:
+def fill(client: Client, prefix: str, count: int, value: str = KB) -> None:
     for start in range(0, count, 50):
         pairs = [part for n in range(start, min(start + 50, count)) for part in (f"{prefix}{n}", value)]
         assert client.ask("MSET", *pairs) == b"OK"
 
 
-def caught_up(cluster: "Cluster", behind: int, leader: int) -> bool:
+def caught_up(cluster: Cluster, behind: int, leader: int) -> bool:
     return bool(cluster.status(behind)["appliedIndex"] >= cluster.status(leader)["commitIndex"])
 
 

@@ -7,7 +7,7 @@ is true of `ranked`, which depends only on the contents.
 
 import zlib
 from bisect import bisect_left, insort
-from typing import Any, Literal, TypeAlias, TypeGuard
+from typing import Any, Literal, TypeGuard
 
 import msgspec
 
@@ -19,8 +19,8 @@ MAX_COLLECTION_BYTES = 64 * 1024 * 1024
 
 TOO_LARGE = error_line(f"ERR the collection would be larger than {MAX_COLLECTION_BYTES} bytes")
 
-Kind: TypeAlias = Literal["set", "hash", "zset"]
-Item: TypeAlias = bytes | float | None
+type Kind = Literal["set", "hash", "zset"]
+type Item = bytes | float | None
 """A member's payload: the value in a hash, the score in a sorted set, None in a set."""
 
 
@@ -64,7 +64,7 @@ class Collection(msgspec.Struct):
         self._subtract_member(member, self.items.pop(member))
         return True
 
-    def copy(self, generation: int) -> "Collection":
+    def copy(self, generation: int) -> Collection:
         """Returns an independent copy in the given generation."""
         return Collection(self.kind, self.items.copy(), self.size, generation)
 

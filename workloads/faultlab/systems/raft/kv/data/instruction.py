@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from enum import IntEnum, unique
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -67,7 +67,7 @@ class Op(IntEnum):
 UNSTAMPED = 2**63
 """The placeholder for a timestamp; it takes eight bytes as a MessagePack integer."""
 
-Prepared: TypeAlias = bytes | str
+type Prepared = bytes | str
 """A command's encoding, or an error line."""
 
 

@@ -7,7 +7,6 @@ the key exists, whatever any clock says.
 import heapq
 from collections.abc import Mapping
 from itertools import count
-from typing import TypeAlias
 
 import msgspec
 
@@ -45,8 +44,8 @@ class ListValue(msgspec.Struct):
     """The memory with which its keyspace has counted the value."""
 
 
-Value: TypeAlias = bytes | ListValue | Collection
-Data: TypeAlias = dict[bytes, Value]
+type Value = bytes | ListValue | Collection
+type Data = dict[bytes, Value]
 
 
 def type_name(value: Value | None) -> str:

@@ -5,7 +5,7 @@ unit of cost is one change of a shard's leader.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from faultlab.contract.sharding import Mitigation, MitigationKind
 
@@ -34,5 +34,5 @@ class Proposal(NamedTuple):
     """The delay between the action and its effect on the load."""
 
 
-Strategy: TypeAlias = Callable[[HotSpot, LoadSnapshot, Mitigation], Iterable[Proposal]]
+type Strategy = Callable[[HotSpot, LoadSnapshot, Mitigation], Iterable[Proposal]]
 """A function that proposes mitigations of one kind for a hot spot."""

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import chain
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Slot
@@ -33,9 +33,9 @@ NOT_CONFINED: Final = error_line(
     "NOPERM this user may only read keys with certain prefixes: give a START and an END within one of them"
 )
 
-Respond: TypeAlias = Callable[[Result, Collection[GroupId]], None]
+type Respond = Callable[[Result, Collection[GroupId]], None]
 """Called with the reply, and the groups that were queried for it."""
-QueryShards: TypeAlias = Callable[[Interval, bytes, Callable[[ShardReplies | str], None]], None]
+type QueryShards = Callable[[Interval, bytes, Callable[[ShardReplies | str], None]], None]
 """Sends a command to all shards in a region, and calls back with their replies or with an error reply."""
 
 

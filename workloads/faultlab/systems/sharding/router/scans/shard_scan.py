@@ -7,7 +7,6 @@ request and its reply. A key that existed throughout appears exactly once.
 """
 
 from collections.abc import Callable, Mapping
-from typing import TypeAlias
 
 from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.encoder import Result, error_line
@@ -25,7 +24,7 @@ from faultlab.systems.sharding.store.shard_store import ELSEWHERE
 
 _RETRY_S = 0.01
 
-ShardReplies: TypeAlias = Mapping[GroupId, Result]
+type ShardReplies = Mapping[GroupId, Result]
 
 
 class OwnedRanges:
@@ -57,7 +56,7 @@ class _GroupSlot:
 
     __slots__ = ("_group", "_ranges", "_scan")
 
-    def __init__(self, scan: "ShardScan", group: GroupId, ranges: Intervals) -> None:
+    def __init__(self, scan: ShardScan, group: GroupId, ranges: Intervals) -> None:
         self._scan = scan
         self._group = group
         self._ranges = ranges
