@@ -28,7 +28,8 @@ def describe_limit(limit: Limit) -> str:
             )
         case "users":
             # By Little's law, this many users suffice for twice the rate if each answer keeps the bound.
-            users = ceil(2 * (limit.broken_at or 0) * bound.p99_ms / 1000)
+            # A stall delays one operation of each user, so it reaches p99 only with 1 % of a step's count.
+            users = ceil(2 * (limit.broken_at or 0) * max(bound.p99_ms, bound.step_ms / 100) / 1000)
             return f"{kept}; at {limit.broken_at:,} all users were busy, {unknown}: raise users to {users:,}"
         case "maxRate":
             return f"{kept}; the search may offer no more, {unknown}: raise findLimit.maxRate"

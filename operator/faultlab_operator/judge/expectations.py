@@ -26,7 +26,7 @@ from faultlab_operator.judge.checks.outcomes import make_unknown
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.invariants import INVARIANTS, collect_system_checks
 from faultlab_operator.judge.leaks.declaration import is_leak_check
-from faultlab_operator.judge.phases import get_phase_window
+from faultlab_operator.judge.phases import describe_unoffered_rate, get_phase_window
 from faultlab_operator.judge.prevention import mark_prevented, was_never_tested
 from faultlab_operator.judge.steady.requests import make_printable
 from faultlab_operator.runs.errors import SpecError
@@ -61,10 +61,12 @@ def check_expectations(expect: Sequence[ExpectEntry], findings: CheckContext) ->
     records: list[CheckRecord] = []
     for entry in expect:
         record = _run_check(entry, findings)
-        if record is not None:
-            records.append(
-                _apply_expectation(entry, record, is_preventable=get_check_name(entry) in preventable)
-            )
+        if record is None:
+            continue
+        run = findings.measured.run
+        if record.result == "pass" and (shortfall := describe_unoffered_rate(run, entry.during or "")):
+            record = make_unknown(record.name, f"{record.message}; but {shortfall}")
+        records.append(_apply_expectation(entry, record, is_preventable=get_check_name(entry) in preventable))
     # A Locust file need not exercise the store's invariants. If it only reads, there is no log to compare.
     may_be_idle = findings.measured.record.is_request_load and findings.measured.record.has_roles
     for name, invariant in invariants.items():

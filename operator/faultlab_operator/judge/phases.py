@@ -2,10 +2,14 @@
 
 from typing import NamedTuple
 
+import msgspec
+
+from faultlab.contract.load import Arrival
 from faultlab.contract.run import RunEvent
 from faultlab_operator.common.formatting import format_history_time
-from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.availability import Window, select_due_within
 from faultlab_operator.judge.figures.catalog import Unmeasurable
+from faultlab_operator.judge.load_calibration import MIN_RATE_SHARE
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.windows import find_load_end, read_load_changes, to_history_ns
 from faultlab_operator.resources.duration import Duration
@@ -57,3 +61,24 @@ def get_phase_window(run: RecordedRun, name: str) -> Window:
         if phase.name == name and run.record.history_complete:
             return phase.window
     raise Unmeasurable(f"the history does not cover the phase {name}")
+
+
+def describe_unoffered_rate(run: RecordedRun, name: str) -> str:
+    """Returns a clause if the load offered less than the named phase's rate, and else an empty string."""
+    spec = run.record.scenario_spec
+    if name not in spec.phase_names or spec.load.shape or spec.load.locustfile:
+        return ""
+    due_ms = next(Duration(change.at).ms for change in spec.changes if change.name == name)
+    arrival = msgspec.to_builtins(spec.load.arrival)
+    for change in sorted(spec.changes, key=lambda change: Duration(change.at).ms):
+        if Duration(change.at).ms <= due_ms:
+            arrival |= change.spec.get("arrival", {})
+    planned = msgspec.convert(arrival, Arrival).rate
+    window = get_phase_window(run, name)
+    offered = sum(1 for _ in select_due_within(run.operations, window)) / window.seconds
+    if planned is None or offered >= MIN_RATE_SHARE * planned:
+        return ""
+    return (
+        f"the load offered only {offered:,.0f} of the phase's {planned:,.0f} operations/s: raise its users, "
+        "or lower the rate"
+    )

@@ -9,7 +9,7 @@ from typing import Final
 
 from faultlab.contract.load import round_percentile
 from faultlab.contract.spreadsheets import neutralize_formulas
-from faultlab.history.operations import Operation
+from faultlab.history.operations import Operation, was_served
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, format_wall_ns, parse_wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.leadership import find_leader_at, find_leadership_periods
@@ -82,7 +82,7 @@ def _count_operations(run: RecordedRun, buckets: Buckets) -> Iterator[_Figures]:
 
 
 def _group_latencies(operations: Iterable[Operation], start_ns: int, width_ns: int) -> Iterator[list[float]]:
-    """Yields the latencies of the ok operations that completed in each interval, without end.
+    """Yields the latencies of the served operations that completed in each interval, without end.
 
     Operations come in the order of their start, so a long run needs only the open intervals in memory.
     """
@@ -92,7 +92,7 @@ def _group_latencies(operations: Iterable[Operation], start_ns: int, width_ns: i
         while operation.start >= start_ns + (index + 1) * width_ns:
             yield pending.pop(index, [])
             index += 1
-        if operation.outcome == "ok" and (completed := operation.completed) is not None:
+        if was_served(operation) and (completed := operation.completed) is not None:
             pending[(completed - start_ns) // width_ns].append((completed - operation.due) / NS_PER_MS)
     for later in count(index):
         yield pending.pop(later, [])

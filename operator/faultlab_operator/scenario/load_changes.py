@@ -47,11 +47,11 @@ def build_load_specs(spec: ScenarioSpec) -> list[dict[str, Any]]:
 
 
 def list_planned_mixes(spec: ScenarioSpec) -> list[Any]:
-    """Returns the mix after each change of the mix or the keys. Other keys can change the default mix."""
+    """Returns the mix after each change of the mix."""
     return [
         changed.get("mix") or {}
         for (_, change), changed in zip(list_load_changes(spec), build_load_specs(spec), strict=True)
-        if change.spec.wire().keys() & TRAFFIC_FIELDS
+        if "mix" in change.spec.wire()
     ]
 
 
@@ -106,6 +106,8 @@ def find_load_errors(scenario: Scenario) -> Iterator[str]:
                 f"changes[{index}]: a load with a {load.own_field} of your own cannot change its mix or its "
                 "keys while it runs: leave them out"
             )
+        elif load.mix is None and patch.keys() & TRAFFIC_FIELDS:
+            yield f"changes[{index}]: other keys or another mix would change the default mix: write load.mix"
 
 
 def _find_fixed_fields(patch: Mapping[str, Any]) -> Iterator[str]:

@@ -43,4 +43,5 @@ def _broken(run: Run, _: re.Match[str]) -> Values:
 @rule(r"raise users to <n>")
 def _users(run: Run, _: re.Match[str]) -> Values:
     limit = run.record["limit"]
-    yield (int(-(-2 * limit["brokenAt"] * limit["bound"]["p99Ms"] // 1000)),)
+    busy_ms = max(limit["bound"]["p99Ms"], limit["bound"]["stepMs"] / 100)
+    yield (int(-(-2 * limit["brokenAt"] * busy_ms // 1000)),)

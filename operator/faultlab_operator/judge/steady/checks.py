@@ -169,6 +169,11 @@ def _check_before_fault(state: SteadyState, entry: ExpectEntry) -> BoundResult |
     healthy = STEADY_CHECKS[figure].by.healthy_bound
     if before is None or entry.relative_to or not entry.get_bound(healthy) or not state.timeline.is_disturbed:
         return None
+    timeline = state.timeline
+    if any(
+        phase.name == entry.during and phase.window.start_ns < timeline.onset_ns for phase in timeline.phases
+    ):
+        return None  # The time before the fault contains that phase.
     bounds = state.make_bounds(entry.with_only(healthy))
     finding = bounds.compare(before, "before")
     if finding.result != "fail" or _could_pass_without_starvation(state, bounds, before.period, "before"):

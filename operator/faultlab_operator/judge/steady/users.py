@@ -238,14 +238,15 @@ class LoadUsers:
     def _find_early_end(self) -> Iterator[Reason]:
         """Yields a doubt if the load ended before the faults did.
 
-        The scenario's own `stop` is exempt: it may end a load under a fault, to find where the service
-        breaks.
+        The scenario's own `stop` and `findLimit` are exempt: they may end a load under a fault, to find where
+        the service breaks.
         """
         record = self._record
         ended = find_load_end(self._changes)
         if ended is None or not (record.faults or record.scenario_spec.changes):
             return
-        if ended.by == "plan" and record.scenario_spec.load.stop:
+        load = record.scenario_spec.load
+        if ended.by == "plan" and (load.stop or load.find_limit):
             return
         for phase in record.phases:
             if phase.name == "Heal" and ended.time_ns < to_history_ns(record, phase.started_at):

@@ -71,6 +71,28 @@ def test_each_phase_has_its_own_traffic_and_its_own_checks(tmp_path: Path) -> No
     assert [event["key"] for event in invoked[-len(written) :]] == written
 
 
+def test_a_phase_whose_rate_was_not_offered_does_not_pass(tmp_path: Path) -> None:
+    load = yaml.safe_load(SCENARIO)["spec"]["load"] | {"users": 1}
+    rush = {"arrival": {"operationsPerSecond": 5000}}
+    changes = [{"at": "1s", "name": "rush", "system": {"kind": "LoadTest"}, "spec": rush}]
+    expect = [{"check": "errorRate", "during": "rush", "atMost": "0.05"}]
+    verdict = simulate(tmp_path, load=load, changes=changes, settle="3s", expect=expect)
+    assert (verdict["verdict"], verdict["checks"][0]["result"]) == ("Inconclusive", "unknown")
+    assert "of the phase's 5,000 operations/s" in verdict["checks"][0]["message"]
+
+
+def test_a_bound_that_a_phase_breaks_before_the_fault_fails(tmp_path: Path) -> None:
+    cut = {"topology": {"type": "isolate", "with": {"role": "follower"}}, "duration": "1s"}
+    verdict = simulate(
+        tmp_path,
+        changes=[{"at": "0s", "name": "calm"}, {"at": "4s", "name": "late"}],
+        timeline=[{"at": "5s", "fault": {"kind": "NetworkPartition", "spec": cut}}],
+        minimumOperationsPerFault=10,
+        expect=[{"check": "p99", "during": "calm", "atMost": "1ms"}],
+    )
+    assert verdict["checks"][0]["result"] == "fail"
+
+
 def test_a_fault_in_a_phase_without_writes_is_not_taken_for_an_outage(tmp_path: Path) -> None:
     load = yaml.safe_load(SCENARIO)["spec"]["load"]
     load["arrival"]["operationsPerSecond"] = 250

@@ -12,6 +12,7 @@ from faultlab.contract.run import VerdictDocument
 from faultlab_cli.runs.job_summary import render_verdict
 from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import Outcome
+from faultlab_operator.common.limit import describe_limit
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.report.page import render_report
 
@@ -63,6 +64,11 @@ def test_a_limit_of_the_load_says_what_to_raise(
     tmp_path: Path, limited_by: str, advice: tuple[str, ...]
 ) -> None:
     assert_mentions(judge_search(tmp_path, limited_by).checks[0].message, *advice)
+
+
+def test_the_advised_users_outlast_a_stall() -> None:
+    """With fewer than 1 % of a step's operations, a stall of the system would again be blamed on users."""
+    assert_mentions(describe_limit(Limit(FindLimit(5), (), 950, 1000, "users")), "users to 60")
 
 
 def test_the_terminal_the_job_summary_and_the_report_show_the_curve(tmp_path: Path) -> None:

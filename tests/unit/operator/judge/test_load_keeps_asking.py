@@ -433,6 +433,12 @@ def test_a_file_that_ends_the_load_during_the_fault_earns_no_pass(
     assert recounted(ended_early(made, by), tmp_path).verdict == expected
 
 
+def test_a_search_may_end_under_a_fault(tmp_path: Path) -> None:
+    made = service_run(lambda *_: OK, ERRORS)
+    made.record.spec["load"]["findLimit"] = {"p99": "50ms"}
+    assert "loadEndedEarly" not in judged(ended_early(made, "plan"), tmp_path).doubts
+
+
 def test_a_file_that_ends_the_load_before_a_change_earns_no_pass(tmp_path: Path) -> None:
     changes = [{"at": "10s", "spec": {"replicas": 1}}]
     made = service_run(lambda *_: OK, ERRORS.replace("fault", "before"), timeline=[], changes=changes)

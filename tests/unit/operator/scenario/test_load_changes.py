@@ -2,7 +2,6 @@
 
 from typing import Any
 
-import msgspec
 import pytest
 
 from faultlab.contract.load import Arrival, Keys, Mix
@@ -30,7 +29,7 @@ def change(spec: dict[str, Any], at: str = "1s", called: str | None = None, **fi
 def parse(*changes: dict[str, Any], load: dict[str, Any] | None = None, **fields: Any) -> Scenario:
     spec = {
         "systems": [{"kind": "ShardedStore", "metadata": {"name": "demo"}}],
-        "load": {"system": STORE, **(load or {})},
+        "load": {"system": STORE, "mix": {"read": 50, "write": 50}, **(load or {})},
         "changes": list(changes),
         "expect": [{"check": "linearizable"}],
         **fields,
@@ -60,6 +59,7 @@ def test_the_load_may_be_called_like_its_system_or_its_scenario(name: str | None
         (parse(change(COUNTERS, called="other")), ("changes[0]", "other")),
         (parse(change({"workers": 2, "keys": {"valueBytes": 9}})), ("workers", "keys.valueBytes")),
         (parse(change(COUNTERS), load={"client": {"inline": "pass"}}), ("client", "mix")),
+        (parse(change({"keys": {"count": 9}}), load={"mix": None}), ("changes[0]", "load.mix")),
         (parse(load={"keys": {"prefix": "shop"}}, systems=[]), ("load.keys.prefix", "demo")),
         (
             parse(
@@ -105,7 +105,11 @@ def test_the_load_knows_its_prefix_and_all_its_mixes_from_the_start() -> None:
     assert list(find_load_errors(scenario)) == []
     config = build_load_config(patch_load(scenario), (), 1)
     assert (config.key_prefix, config.planned_mixes) == ("shop-", (Mix(10, 0, incr=90),))
-    assert msgspec.structs.asdict(config.mix)["append"], "a prefix does not change the default mix"
+
+
+def test_a_prefix_does_not_change_the_default_mix() -> None:
+    scenario = parse(load={"keys": {"prefix": "shop"}, "mix": None})
+    assert build_load_config(patch_load(scenario), (), 1).mix.append
 
 
 def test_the_size_of_the_history_is_estimated_from_the_rates_of_all_phases() -> None:

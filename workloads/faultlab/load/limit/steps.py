@@ -21,7 +21,7 @@ SATURATED: Final = 0.9
 CLIENT_SATURATED: Final = 0.5
 """The same for a user's own client. It is lower, because the lag of that process is not measured."""
 MIN_COMPLETED_SHARE: Final = 0.9
-"""A step that completes less of its rate has broken the bound. Operations that hang show nowhere else."""
+"""A step that completes less of its rate has broken the bound."""
 LAGS_PER_OPERATION: Final = 2
 """An operation waits for the event loop when it is due, and again when its answer has come."""
 MIN_LAG_SHARE: Final = 0.25
@@ -97,7 +97,8 @@ def measure_step(
     completed = sum(
         (sum(delta.latencies.values()) + delta.errors + 1) * 1e9 / delta.at_ns for delta in active
     )
-    is_fast = step.p99_ms is not None and step.p99_ms <= bound.p99_ms
+    newly_hung = sum(delta.hung - earlier[delta.worker].hung for delta in active)
+    is_fast = step.p99_ms is not None and step.p99_ms <= bound.p99_ms and newly_hung <= TAIL * due
     if is_fast and (errors + missed) / due <= bound.error_rate and completed >= MIN_COMPLETED_SHARE * rate:
         return step
     if busy >= SATURATED or client_busy >= CLIENT_SATURATED:

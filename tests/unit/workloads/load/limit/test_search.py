@@ -168,6 +168,7 @@ def test_rounding_does_not_decide_whether_the_bound_was_kept() -> None:
         ({1: 95}, {"missed": 5}, "users"),
         ({1: 95}, {"errors": 5}, "system"),
         ({1: 50}, {"hung": 50}, "system"),
+        ({1: 92}, {"hung": 8}, "system"),
         ({1: 50}, {"missed": 50, "hung": 9}, "system"),
         ({150: 100}, {"lags": {to_bucket(120, BOUND): 100}}, "generator"),
         ({120: 100}, {"lags": {to_bucket(20, BOUND): 100}}, "generator"),
