@@ -1,7 +1,8 @@
 """The table of the checks that a scenario can expect of any store or service, and how each is decided.
 
 A new check is a `Check` in `_DECLARED`, and the function of its `ExpectationRule`. A longer one keeps both in
-a module of its own, as `steady/false_rejections.py` does. Nothing else lists the checks.
+a module of its own, as `steady/false_rejections.py` does. A check that takes a bound joins its family's
+table instead, such as `figures/catalog.py`.
 """
 
 from collections.abc import Mapping
