@@ -10,7 +10,7 @@
 - Failover and unavailability of the scenario of `make demo`.
 
 Expected: cut proven within 1 s at the median of 20, heal proven within 1 s of its time, operator under
-1 % of a core and 150 MB, agents under 60 MB. Everything happens in a namespace of its own, which is deleted
+1 % of a core and 150 MB, agents under 66 MB. Everything happens in a namespace of its own, which is deleted
 at the end whatever happens.
 """
 

@@ -65,6 +65,34 @@ def _load_command(name: str, target: str) -> Any:
     return command
 
 
+class _DeferredConversion:
+    """Converts a parameter's value only if it does not have the right type yet.
+
+    typer converts with pydantic, whose import takes as long as all of a small command.
+    """
+
+    def __init__(self, parameter: Any) -> None:
+        self._get_conversion = parameter.get_runtime_param
+
+    def coerce(self, value: Any, param: Any, ctx: Any) -> Any:
+        """Returns the value as the command's function takes it."""
+        kind = param.type_descriptor
+        if value is None:
+            return None
+        if not kind.is_variadic and type(value) is kind.annotation:
+            return value
+        if kind.is_variadic and all(type(item) is kind.item_type for item in value):
+            return list(value)
+        return self._get_conversion().coerce(value, param=param, ctx=ctx)
+
+
+def _defer_conversion(command: Any, ctx: Any) -> None:
+    """Gives each parameter of the command a `_DeferredConversion`."""
+    for parameter in command.get_params(ctx):
+        conversion = _DeferredConversion(parameter)
+        parameter.get_runtime_param = lambda conversion=conversion: conversion
+
+
 def _refuse_repeated_options(command: Any) -> None:
     """Makes a command and its subcommands refuse different values of an option that takes one.
 
@@ -88,6 +116,7 @@ def _refuse_repeated_options(command: Any) -> None:
             if len(set(values.get(option.name, ()))) > 1 and not ctx.resilient_parsing:
                 name = max(option.opts, key=len)
                 ctx.fail(f"{name} takes one value, and is repeated: leave all but one out")
+        _defer_conversion(command, ctx)
         return parse_args(ctx, args)
 
     command.parse_args = parse_once
@@ -105,6 +134,11 @@ def build_group_class(sections: Sections) -> type[TyperGroup]:
         def __init__(self, **settings: Any) -> None:
             super().__init__(**settings)
             self.commands = LazyCommands(sections)  # type: ignore[assignment]
+
+        def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+            """Parses the group's own options."""
+            _defer_conversion(self, ctx)
+            return super().parse_args(ctx, args)
 
         def list_commands(self, _ctx: Any) -> list[str]:
             """Lists the commands in help page order."""

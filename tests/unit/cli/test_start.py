@@ -17,10 +17,11 @@ HEAVY = {
     "kopf",
     "kubernetes",
     "msgspec",
+    "pydantic",
     "rich",
     "yaml",
 }
-"""Modules that take more time than the whole start may. pydantic would be one, but typer needs it."""
+"""Modules that take more time than the whole start may."""
 PROGRAM = f"""
 import sys
 from faultlab_cli.main import main

@@ -113,6 +113,6 @@ def test_explaining_a_field_imports_little() -> None:
     program = (
         "import sys; from faultlab_cli.main import app; "
         "app(['explain', 'Scenario.spec.timeline'], standalone_mode=False); "
-        "assert not {'faultlab_operator', 'httpx', 'kubernetes'} & sys.modules.keys()"
+        "assert not {'pydantic', 'faultlab_operator', 'httpx', 'kubernetes'} & sys.modules.keys()"
     )
     subprocess.run([sys.executable, "-c", program], check=True, capture_output=True)

@@ -74,7 +74,7 @@ def test_a_search_of_something_else_begins_anew_and_overwrites_nothing(find, tmp
     if change == "0.6.0":
         file.write_text(file.read_text().replace('"pod templates"', '"a"').replace('"format"', '"b"'))
     if change == "images":
-        objects = json.loads(json.dumps(SHOP).replace("python:3.11", "python:3.12"))
+        objects = json.loads(json.dumps(SHOP).replace("python:3.15", "python:3.14"))
     before = read_files(file.parent)
     second, result = find("--budget", "40s", *["--set=load.users=3"] * (change == "load"), objects=objects)
     (line, *_) = (line for line in result.output.splitlines() if "not continued" in line)
