@@ -97,6 +97,8 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
     """One for each audit and process. Empty if not measured."""
     may_audit: bool = False
     """Whether the file has an assertion, and a listener for the end of the load."""
+    unaudited_pods: tuple[str, ...] = ()
+    """The worker pods that left before the end although they may audit. No audit has seen their records."""
     waited_s: float = ENDING_LIMIT_S
     """How long the end of the load waited for the listener that is `unfinished`."""
     old_connections: tuple[tuple[int, int], ...] | None = None

@@ -15,7 +15,7 @@ from locust.runners import STATE_RUNNING, WorkerRunner
 
 from faultlab.load.change_log import ChangeLog
 from faultlab.load.master_clock import MasterClock
-from faultlab.load.reports import WorkerReport, build_report, shift_times
+from faultlab.load.reports import WorkerReport, build_report, get_pod_name, shift_times
 from faultlab.load.roster import LOST_AFTER_S
 from faultlab.load.service.user_log import UserLog
 from faultlab.load.stats.ticks import Ticker
@@ -68,6 +68,8 @@ class MasterLink:
         """
         if not self._runner.greenlet:
             return  # The runner has quit, and hears the master no more.
+        if self._user_log and self._user_log.may_audit() and self._worker.phase != "finished":
+            self._user_log.unaudited_pods = (get_pod_name(),)
         self._runner.send_message("quit")
         drain()
         with gevent.Timeout(EXIT_TIMEOUT_S, False):

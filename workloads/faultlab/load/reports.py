@@ -19,7 +19,8 @@ from faultlab.load.stats.ticks import Tick
 from faultlab.load.worker import BaseWorker
 
 
-def _get_pod_name() -> str:
+def get_pod_name() -> str:
+    """Returns the name of this process's pod, or outside a pod that of its host."""
     return os.environ.get("POD_NAME") or socket.gethostname()
 
 
@@ -60,7 +61,7 @@ class WorkerReport(msgspec.Struct):
     """The counters for the search for the highest rate, if the load has one."""
     next_key: int = 0
     """The number that the `sequential` distribution takes next; 0 before its first write."""
-    pod: str = msgspec.field(default_factory=_get_pod_name)
+    pod: str = msgspec.field(default_factory=get_pod_name)
     pid: int = msgspec.field(default_factory=os.getpid)
 
 

@@ -63,10 +63,15 @@ _UNDECIDED_CLAUSES: Final = {
 def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[Reason]) -> list[CheckRecord]:
     """Returns a check for each audit, in the order of the Locust file. `reasons` are the run's doubts."""
     by_listener: dict[tuple[str, int, str], list[Audit]] = {}
-    for audit in read_users_report(measured.run).audits:
+    report = read_users_report(measured.run)
+    for audit in report.audits:
         by_listener.setdefault((audit.file, audit.line, audit.name), []).append(audit)
+    unaudited = ""
+    if report.unaudited_pods:
+        pods = make_printable(join_names(report.unaudited_pods))
+        unaudited = f"{pods} left before the load ended, so no audit has checked what the users there did"
     if not by_listener:
-        return []
+        return [CheckRecord(AUDIT.name, "unknown", 0, 0.0, unaudited, check=AUDIT.name)] if unaudited else []
 
     if any(reason.doubt in MISLEADING_DOUBTS for reason in reasons):
         obstacle = "the run went wrong before it began"
@@ -81,7 +86,7 @@ def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[
     checks: list[CheckRecord] = []
     for (file, line, function), audits in sorted(by_listener.items()):
         name = _format_audit_name(function, file, line, is_unique=functions.count(function) == 1)
-        checks.append(_check_listener(name, audits, obstacle))
+        checks.append(_check_listener(name, audits, obstacle, unaudited))
     return checks
 
 
@@ -111,10 +116,11 @@ def _format_audit_name(function: str, file: str, line: int, *, is_unique: bool) 
     return AUDIT.name if function == AUDIT.name else make_printable(f"{AUDIT.name} {function}")
 
 
-def _check_listener(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
+def _check_listener(name: str, audits: Sequence[Audit], obstacle: str, unaudited: str) -> CheckRecord:
     """Merges the results of one listener in all processes into a check.
 
     `obstacle` says why the audit may have been misled, which makes it unknown. It is empty otherwise.
+    `unaudited` says what it has not seen, if anything. It can then still fail, but not pass.
     """
     time_ms = max(audit.time_ms for audit in audits)
     failed = [audit for audit in audits if audit.outcome == "failed"]
@@ -137,8 +143,8 @@ def _check_listener(name: str, audits: Sequence[Audit], obstacle: str) -> CheckR
                 name, "fail", 0, time_ms, message, check=AUDIT.name, damage=damage, unsettled=unsettled
             )
         undecided = f'it found "{clause}", but {obstacle}'
-    elif obstacle and not undecided:
-        undecided = f"it found nothing wrong, but {obstacle}"
+    elif (obstacle or unaudited) and not undecided:
+        undecided = f"it found nothing wrong, but {obstacle or unaudited}"
 
     if undecided:
         return CheckRecord(name, "unknown", 0, time_ms, undecided, check=AUDIT.name, unsettled=unsettled)

@@ -269,3 +269,16 @@ def test_unfinished_work_is_told_from_lost_data(tmp_path: Path, outcome: Any, ex
     assert verdict.verdict == expected
     assert [check.unsettled for check in verdict.checks] == [False, False, False, True]
     assert_mentions(verdict.reasons[0], "it is still pending")
+
+
+@pytest.mark.parametrize(
+    ("audits", "expected"), [([PASSED], "Inconclusive"), ([], "Inconclusive"), ([FAILED], "Fail")]
+)
+def test_an_audit_can_fail_but_not_pass_if_a_worker_pod_left_before_it(
+    tmp_path: Path, audits: list[Audit], expected: str
+) -> None:
+    made = audited(*audits)
+    made.history[-1].value["unauditedPods"] = ["shop-load-worker-1"]
+    verdict = recounted(made, tmp_path)
+    assert verdict.verdict == expected
+    assert ("shop-load-worker-1" in verdict.checks[-1].message) == (expected == "Inconclusive")

@@ -283,3 +283,44 @@ def test_a_locust_file_has_its_data_packages_secrets_and_audits_in_every_pod(
     assert sorted(error.message for error in report.exceptions) == ["'far'", "'near'"]
     assert all(0 < error.first_ns <= error.last_ns < notes[USERS].time for error in report.exceptions)
     assert 0 < report.setup_ns < notes[USERS].time
+
+
+def _service_config(folder: Path, port: int, code: str, **settings: Any) -> dict[str, Any]:
+    (folder / "given").mkdir()
+    (file := folder / "given/locustfile.py").write_text(textwrap.dedent(code))
+    return _config(port, speaks="http", locustfile={"path": str(file)}, arrival={}, **settings)
+
+
+VISITOR = """
+    import os
+    from locust import HttpUser, constant, events, task
+
+    class Visitor(HttpUser):
+        wait_time = constant(0.05)
+
+        @task
+        def visit(self):
+            self.client.get("/")
+"""
+AUDIT = """
+    @events.test_stop.add_listener
+    def has_a_name(**_):
+        assert os.environ["POD_NAME"]
+"""
+
+
+@pytest.mark.parametrize(("audit", "unaudited"), [(AUDIT, ["far"]), ("", [])], ids=["audit", "none"])
+def test_a_pod_that_leaves_before_its_audit_is_named(
+    tmp_path: Path, audit: str, unaudited: list[str]
+) -> None:
+    with (
+        fake_service.serving() as service,
+        pods_of(tmp_path, _service_config(tmp_path, service.server_port, VISITOR + audit)) as pods,
+    ):
+        _start(pods)
+        pods.processes["far"].terminate()
+        assert pods.processes["far"].wait(90) == 0
+        _, events = _finish(pods)
+    notes = {event.f: event for event in events if event.process == "nemesis"}
+    assert GAP not in notes
+    assert notes[USERS].value.get("unauditedPods", []) == unaudited

@@ -37,6 +37,7 @@ class UserLog:
         self.needed_users: dict[str, int] = {}
         self.audits: list[Audit] = []
         self.may_audit: Callable[[], bool] = bool
+        self.unaudited_pods: tuple[str, ...] = ()
         self.cut_off_after_s: float | None = None
         """Set if the end of the load gave up waiting for a listener."""
         self.misses: Callable[[], tuple[Miss, ...]] = tuple
@@ -134,6 +135,7 @@ class UserLog:
             self.misses(),
             audits=tuple(self.audits),
             may_audit=self.may_audit(),
+            unaudited_pods=self.unaudited_pods,
             waited_s=self.cut_off_after_s or ENDING_LIMIT_S,
             old_connections=self.old_connections(),
         )
@@ -184,6 +186,7 @@ def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
         tuple(misses.values()),
         audits=tuple(chain.from_iterable(report.audits for report in reports)),
         may_audit=any(report.may_audit for report in reports),
+        unaudited_pods=tuple(sorted({pod for report in reports for pod in report.unaudited_pods})),
         waited_s=next((report.waited_s for report in reports if report.unfinished), ENDING_LIMIT_S),
         old_connections=tuple(chain.from_iterable(followed)) if followed else None,
     )
