@@ -49,7 +49,7 @@ from faultlab.load.drivers import addresses
 from faultlab.load.limit.meter import LimitMeter
 from faultlab.load.main import find_config_problem
 from faultlab.load.master import LoadMaster
-from faultlab.load.master_link import REPORT, SETTINGS, MasterLink
+from faultlab.load.master_link import DISMISS, REPORT, SETTINGS, MasterLink
 from faultlab.load.recorder import merge_paces
 from faultlab.load.reports import WorkerReport, build_report, summarize_reports
 from faultlab.load.roster import Roster, Worker
@@ -621,10 +621,25 @@ class Coordinator[WorkerT: BaseWorker]:
         """Stores a worker's report, and replies with its settings."""
         report = msgspec.convert(msg.data, WorkerReport)
         worker = self.roster.workers[msg.node_id]
+        if report.phase == "failed" and self._replaces_failed_workers():
+            if not worker.has_quit:
+                log.error("the worker pod %s is replaced: %s", report.pod, report.problem)
+                self._runner.send_message(DISMISS, client_id=worker.id)
+            report = msgspec.structs.replace(report, phase="running", problem="")
         self.roster.store_report(worker, report)
         self._ticks.add(report.ticks)
         self._change_log.merge_stalls(report.stalls)
         self._send_settings(worker)
+
+    def _replaces_failed_workers(self) -> bool:
+        """Returns whether this is a standing load with worker pods, whose code has been seen to work.
+
+        A later failure may come from an outage. It would spread to each worker that takes over the users, so
+        going on without the pod would leave none.
+        """
+        is_standing = not (self._config.record or self._config.held_back)
+        has_worked = any(report.totals["ok"] for report in self.roster.list_reports())
+        return self.roster.is_remote and is_standing and has_worked and self.phase != "failed"
 
     def _publish(self) -> None:
         """Passes the current settings to the local worker, or to all of a master's workers."""

@@ -5,6 +5,7 @@ of its own pod.
 """
 
 import logging
+import signal
 import time
 from collections.abc import Callable
 from typing import Any, Final
@@ -26,6 +27,8 @@ log = logging.getLogger("faultlab.load")
 
 REPORT: Final = "faultlab-report"
 SETTINGS: Final = "faultlab-settings"
+DISMISS: Final = "faultlab-dismiss"
+"""Tells a worker that has failed to end its pod, so that the load gets a new one."""
 REPORT_INTERVAL_S: Final = 0.5
 GIVE_UP_AFTER_S: Final = 300
 """A worker pod exits after this long without its master."""
@@ -58,7 +61,9 @@ class MasterLink:
         """Counted in reports, so that a stall of this process is not blamed on the master."""
         self._paused_users: dict[str, int] | None = None
         self._may_exit = False
+        self._is_leaving = False
         runner.register_message(SETTINGS, self._handle_settings)
+        runner.register_message(DISMISS, self._handle_dismissal)
         gevent.spawn(self._report_forever)
 
     def leave(self, drain: Callable[[], None]) -> None:
@@ -66,6 +71,7 @@ class MasterLink:
 
         Then waits a limited time for the master to fetch the rest.
         """
+        self._is_leaving = True
         if not self._runner.greenlet:
             return  # The runner has quit, and hears the master no more.
         if self._user_log and self._user_log.may_audit() and self._worker.phase != "finished":
@@ -79,6 +85,13 @@ class MasterLink:
         with gevent.Timeout(EXIT_TIMEOUT_S, False):
             while not self._may_exit and self._silent_s < LOST_AFTER_S:
                 gevent.sleep(0.01)
+
+    def _handle_dismissal(self, **_: Any) -> None:
+        """Leaves as if the pod were deleted. The operator replaces no pod that exits with an error."""
+        self._runner.environment.process_exit_code = 0
+        if not self._is_leaving:
+            self._is_leaving = True
+            signal.raise_signal(signal.SIGTERM)
 
     def _handle_settings(self, msg: Any, **_: Any) -> None:
         """Follows the master's settings, and resumes the users if its silence had stopped them."""

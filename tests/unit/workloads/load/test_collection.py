@@ -324,3 +324,37 @@ def test_a_pod_that_leaves_before_its_audit_is_named(
     notes = {event.f: event for event in events if event.process == "nemesis"}
     assert GAP not in notes
     assert notes[USERS].value.get("unauditedPods", []) == unaudited
+
+
+OUTAGE = """
+    class Visitor(Visitor):
+        def __init__(self, *arguments):
+            super().__init__(*arguments)
+            if os.environ["POD_NAME"] == "late":
+                raise ConnectionError("the database is down")
+"""
+
+
+@pytest.mark.parametrize(("record", "first"), [(False, "near"), (True, "near"), (False, "late")])
+def test_only_a_standing_load_that_has_worked_outlasts_a_failed_worker(
+    tmp_path: Path, record: bool, first: str
+) -> None:
+    with fake_service.serving() as service:
+        config = _service_config(tmp_path, service.server_port, VISITOR + OUTAGE, workerPods=1, record=record)
+        with pods_of(tmp_path, config) as pods:
+            pods.start_master()
+            pods.start_worker(first)
+            if first == "near":
+                pods.wait_for(lambda status: status["ok"])
+                pods.start_worker("late")
+            late = pods.processes["late"]
+            status = pods.wait_for(lambda status: status["phase"] == "failed" or late.poll() is not None)
+            if record or first == "late":
+                assert (status["phase"], "the database is down" in status["message"]) == ("failed", True)
+                return
+            assert (status["phase"], status["message"]) == ("running", "")
+            assert late.poll() == 0, "the operator replaces a pod that exits with 0"
+            assert "the database is down" in pods.read_log("master")
+            pods.start_worker("successor")
+            pods.wait_for(lambda status: [worker["users"] for worker in status["workers"]] == [2, 2])
+            assert _finish(pods)[0]["message"] == ""
