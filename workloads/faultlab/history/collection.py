@@ -14,7 +14,7 @@ import msgspec
 from faultlab.history.clocks import ClockReading, SourceClock
 from faultlab.history.events import Event
 from faultlab.history.gaps import GAP, Gap
-from faultlab.history.merge import Batches, read_batches
+from faultlab.history.merge import Batches, merge_batches, read_batches
 from faultlab.history.operations import NEMESIS
 
 INTERVAL_S: Final = 0.25
@@ -31,6 +31,9 @@ class Excerpt(msgspec.Struct, frozen=True, rename="camel"):
     is_last: bool
     """Whether the history is closed, and ends with these lines."""
     clock: ClockReading
+    pending_ns: int | None = None
+    """For a source that writes an operation only when it ends: those that began before this time of its
+    history are in its files."""
 
     @property
     def has_backlog(self) -> bool:
@@ -45,12 +48,13 @@ def build_excerpt(
     was_closed: bool,
     clock: Callable[[], int],
     start_ns: int,
+    pending_ns: int | None = None,
 ) -> Excerpt:
-    """Returns the answer with these lines. `was_closed` must be from before they were read.
+    """Returns the answer with these lines. `was_closed` and `pending_ns` must be from before they were read.
 
     The clock is read only now, so that it is later than all their events.
     """
-    excerpt = Excerpt(tuple(offsets), tuple(lines), False, ClockReading(clock(), start_ns))
+    excerpt = Excerpt(tuple(offsets), tuple(lines), False, ClockReading(clock(), start_ns), pending_ns)
     return msgspec.structs.replace(excerpt, is_last=was_closed and not excerpt.has_backlog)
 
 
@@ -67,6 +71,8 @@ class CollectedHistory:
         self.offsets = [0] * len(paths)
         """What to ask for next."""
         self.is_complete = False
+        self._last_ordered_line = b""
+        self._pending_ns: int | None = None
         for path in paths:
             path.unlink(missing_ok=True)
 
@@ -86,6 +92,11 @@ class CollectedHistory:
                     file.seek(self.offsets[index])
                     file.write(lines[known:])
                 self.offsets[index] = offset + len(lines)
+                if index == 0:
+                    self._last_ordered_line = lines[lines.rfind(b"\n", 0, -1) + 1 :]
+        # What the source has written is not all here while it has a backlog.
+        if self._pending_ns is None or not excerpt.has_backlog:
+            self._pending_ns = excerpt.pending_ns
         self.is_complete |= excerpt.is_last
 
     def find_end_ns(self, start_ns: int) -> int:
@@ -95,21 +106,32 @@ class CollectedHistory:
     def read(self, start_ns: int, gap: Gap, absent_ns: int = 0) -> Batches:
         """Returns the events so far, with times since `start_ns` of the collector's clock.
 
-        They end with the `gap` unless the history is complete. Without any event, the gap is at `absent_ns`,
-        when the source had not begun. Raises msgspec.DecodeError.
+        They include the `gap` unless the history is complete. Without any event to date it, the gap is at
+        `absent_ns`, when the source had not begun. Raises msgspec.DecodeError.
         """
         batches: Batches = iter(())
+        marker = Event(NEMESIS, "info", GAP, None, msgspec.to_builtins(gap), absent_ns)
         if any(self.offsets):
-            batches = map(self.clock.build_map(start_ns).shift, read_batches(self.paths[0], self.paths[1]))
-        return batches if self.is_complete else _end_with_gap(batches, gap, absent_ns)
+            shift = self.clock.build_map(start_ns).shift
+            batches = map(shift, read_batches(self.paths[0], self.paths[1]))
+        if self.is_complete:
+            return batches
+        # Late events do not date the gap: with a backlog, their file is ahead of the ordered one.
+        if self._last_ordered_line:
+            last = msgspec.json.decode(self._last_ordered_line, type=Event)
+            marker.time = last.time if self._pending_ns is None else min(last.time, self._pending_ns)
+            marker.uncertainty_ns = last.uncertainty_ns
+            shift([marker])
+        elif self._pending_ns is None:  # A lock client has only late events.
+            return _end_with_gap(batches, marker)
+        return merge_batches([batches, iter([[marker]])])
 
 
-def _end_with_gap(batches: Batches, gap: Gap, absent_ns: int) -> Batches:
-    """Yields the batches, and then the gap at the time of their last event, or else at `absent_ns`."""
-    event = Event(NEMESIS, "info", GAP, None, msgspec.to_builtins(gap), absent_ns)
+def _end_with_gap(batches: Batches, marker: Event) -> Batches:
+    """Yields the batches, and then the gap's marker, at the time of their last event if there is one."""
     for batch in batches:
         if batch:
-            event.time = batch[-1].time
-            event.uncertainty_ns = batch[-1].uncertainty_ns
+            marker.time = batch[-1].time
+            marker.uncertainty_ns = batch[-1].uncertainty_ns
         yield batch
-    yield [event]
+    yield [marker]

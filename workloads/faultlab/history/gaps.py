@@ -4,8 +4,9 @@ Up to its first gap a history lacks nothing, so a violation there is proof. Afte
 a write that nobody recorded.
 
 A gap is the value of an `info` of the process `nemesis` whose `f` is `GAP`. The event has the time of the
-source's last collected event, and the uncertainty of that time. From then on, the source may have done
-anything that it could generate. Its open operations have no completion.
+source's last collected event, or of the start of an earlier request that it had yet to record, and the
+uncertainty of that time. From then on, the source may have done anything that it could generate. Its open
+operations have no completion.
 """
 
 from collections.abc import Iterable, Iterator, Sequence

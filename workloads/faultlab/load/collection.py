@@ -23,8 +23,9 @@ from faultlab.history.gaps import Gap
 from faultlab.history.merge import Batches, encode_batch, merge_batches, read_batches, read_chunks, read_lines
 from faultlab.history.operations import REQUEST
 from faultlab.load.own_client.log import log_path
-from faultlab.load.recorder import HistoryRecorder, history_path, late_path
+from faultlab.load.recorder import history_path, late_path
 from faultlab.load.roster import Worker
+from faultlab.load.worker import BaseWorker
 from faultlab.load.workloads import WORKLOADS
 from faultlab.load.workloads.contract import READ
 
@@ -47,16 +48,22 @@ def _list_paths(config: LoadConfig, number: int) -> list[Path]:
     return [locate(config.data_dir, number) for locate in (history_path, late_path, log_path)]
 
 
-def serve_excerpts(config: LoadConfig, runner: Any, recorder: HistoryRecorder, start_ns: int) -> None:
+def serve_excerpts(config: LoadConfig, runner: Any, worker: BaseWorker, start_ns: int) -> None:
     """Makes a process of a worker pod answer its master's questions for its history."""
     paths = _list_paths(config, get_worker_number(config, runner))
 
     def answer(msg: Any, **_: Any) -> None:
         sent_ns, offsets = msg.data
-        recorder.flush()
+        worker.recorder.flush()
+        pending_ns = worker.find_pending_ns()
         lines = [read_lines(path, offset, EXCERPT_BYTES) for path, offset in zip(paths, offsets, strict=True)]
         excerpt = build_excerpt(
-            offsets, lines, was_closed=recorder.is_closed, clock=time.monotonic_ns, start_ns=start_ns
+            offsets,
+            lines,
+            was_closed=worker.recorder.is_closed,
+            clock=time.monotonic_ns,
+            start_ns=start_ns,
+            pending_ns=pending_ns,
         )
         runner.send_message(EXCERPT, (sent_ns, msgspec.msgpack.encode(excerpt)))
 

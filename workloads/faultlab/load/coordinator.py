@@ -162,7 +162,7 @@ class Coordinator[WorkerT: BaseWorker]:
         is_remote = self._config.worker_pods is not None
         link = MasterLink(runner, worker, self._change_log, self._user_log, self._follow, is_remote=is_remote)
         if is_remote:
-            serve_excerpts(self._config, runner, worker.recorder, self._start_ns)
+            serve_excerpts(self._config, runner, worker, self._start_ns)
             environment.events.quitting.add_listener(lambda **_: link.leave(self._drain))
         if self._is_service_load and self._loop_watch is None:
             gevent.spawn(self._watch_worker, worker)

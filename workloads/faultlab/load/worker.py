@@ -139,6 +139,10 @@ class BaseWorker(ABC):
         """Like `longest_wait_ms`, but includes requests that are within their endpoint's longer timeout."""
         return 0.0
 
+    def find_pending_ns(self) -> int | None:
+        """Returns `Excerpt.pending_ns`; None if this worker records each operation when it begins."""
+        return None
+
     def saw_long_fork(self) -> bool:
         """Returns whether this process has had two reads of which each shows an append the other lacks."""
         return False

@@ -145,11 +145,21 @@ def test_only_a_clock_that_has_our_name_and_never_disagrees_is_exact(
     assert {event.uncertainty_ns == 0 for event in events} == {is_exact}
 
 
-def test_a_history_that_was_never_closed_ends_with_a_gap_at_its_last_event(tmp_path: Path) -> None:
+def test_a_history_of_only_late_events_ends_with_a_gap_at_its_last_event(tmp_path: Path) -> None:
     history = CollectedHistory([tmp_path / "ordered", tmp_path / "late"])
-    assert [(event.f, event.time) for event in read_all(history)] == [(GAP, 0)]
     answer(history, 11 * S, ClockReading(3 * S, S, "elsewhere"), 900 * MS, 100 * MS, last=False)
     _, last, gap = read_all(history)
+    assert (gap.f, gap.time, gap.uncertainty_ns) == (GAP, last.time, last.uncertainty_ns)
+
+
+def test_a_history_that_was_never_closed_has_a_gap_at_its_last_ordered_event(tmp_path: Path) -> None:
+    history = CollectedHistory([tmp_path / "ordered", tmp_path / "late"])
+    assert [(event.f, event.time) for event in read_all(history)] == [(GAP, 0)]
+    reading = ClockReading(3 * S, S, "elsewhere")
+    ordered = encode_batch([Event(0, "invoke", "f", None, None, ns) for ns in (100 * MS, 900 * MS)])
+    history.add(11 * S - MS, Excerpt((0, 0), (ordered, b""), False, reading), 11 * S + MS)
+    answer(history, 11 * S, reading, 1500 * MS, last=False)  # With a backlog, the late file is ahead.
+    _, last, gap, _ = read_all(history)
     assert (gap.process, gap.type, gap.f) == ("nemesis", "info", GAP)
     assert (gap.time, gap.uncertainty_ns) == (last.time, last.uncertainty_ns)
     assert msgspec.convert(gap.value, Gap) == Gap("pod", ("f",))

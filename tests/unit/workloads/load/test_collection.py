@@ -358,3 +358,30 @@ def test_only_a_standing_load_that_has_worked_outlasts_a_failed_worker(
             pods.start_worker("successor")
             pods.wait_for(lambda status: [worker["users"] for worker in status["workers"]] == [2, 2])
             assert _finish(pods)[0]["message"] == ""
+
+
+HANGS = """
+    class Hanger(HttpUser):
+        fixed_count = 1
+
+        @task
+        def hang(self):
+            self.client.get("/hang")
+"""
+
+
+def test_the_gap_of_a_locust_file_begins_with_the_oldest_open_request(tmp_path: Path) -> None:
+    with fake_service.serving() as service:
+        config = _service_config(tmp_path, service.server_port, VISITOR + HANGS, workerPods=1)
+        with pods_of(tmp_path, config, IMPATIENT) as pods:
+            pods.start_master()
+            pods.start_worker("near")
+            wait_until(lambda: "/hang" in service.paths, within_s=30)
+            hung_ns = time.monotonic_ns() - pods.wait_for(bool)["startedAtMonotonicNs"]
+            wait_until(
+                lambda: any(op.start > hung_ns for op in pair_events(_fetch_history(pods))), within_s=30
+            )
+            pods.kill("near")
+            _, events = _finish(pods)
+    (gap,) = [event for event in events if event.f == GAP]
+    assert 0 < gap.time < hung_ns

@@ -317,6 +317,13 @@ class ServiceWorker(BaseWorker):
         starts += [user.waiting[0] for user in self._users.values() if user.waiting is not None]
         return (_now() - min(starts)) / 1e6 if starts else 0.0
 
+    def find_pending_ns(self) -> int:
+        """Returns the history's time at which the oldest unrecorded request began, or else the present."""
+        starts = [request.begin_ns for request in self._open]
+        # A custom client's wait is seen only some time after its request began.
+        starts += [user.active_ns for user in self._users.values() if user.waiting is not None]
+        return min(starts, default=_now()) - self._start_ns
+
     def drain(self) -> None:
         """Begins the load's end and waits up to `DRAIN_NS` for the users and requests, while Locust stops the
         users. Then records those still open as abandoned, and flushes the history. A repeated call returns at
