@@ -423,8 +423,11 @@ class LoadTestReconciler:
             load, None if system is None else SYSTEMS[system.kind_name].clients.speaks(system)
         )
         if status.phase == "starting":
-            # Otherwise the master would wait for a pod that has been scaled away.
-            offer = LoadOffer(worker_pods=load.spec.worker_pods)
+            # Otherwise the master would wait for a pod that has been scaled away. It takes only a number of
+            # pods that fits the users.
+            offer = (
+                LoadOffer(offer.users, worker_pods=offer.worker_pods) if offer.worker_pods else LoadOffer()
+            )
         if not offer.find_changes(status.told):
             return None
         try:

@@ -16,6 +16,7 @@ from flask import has_request_context
 from locust.env import Environment
 from locust.runners import (
     STATE_CLEANUP,
+    STATE_INIT,
     STATE_RUNNING,
     STATE_SPAWNING,
     STATE_STOPPED,
@@ -308,7 +309,8 @@ class Coordinator[WorkerT: BaseWorker]:
             self._runner.expect(changed["worker_pods"] * self._config.workers)
         if "users" in changed and not self._shaped_by:
             self.on_users_requested(changed["users"], by)
-            gevent.spawn(self._start_users, changed["users"])
+            if not (self.roster.is_remote and self._runner.change_first_start(changed["users"])):
+                gevent.spawn(self._start_users, changed["users"])
         return True
 
     def edit_rate(self, rate: float) -> None:
@@ -355,7 +357,7 @@ class Coordinator[WorkerT: BaseWorker]:
             return
         if by != "plan":
             self._base_users = users
-        if runner.state not in (STATE_RUNNING, STATE_SPAWNING):
+        if runner.state not in (STATE_INIT, STATE_RUNNING, STATE_SPAWNING):
             self._change_log.record("started", by, f"was started again with {users} users")
         elif users != self._users_wanted:
             self._change_log.record("users", by, f"was changed from {self._users_wanted} to {users} users")

@@ -13,6 +13,7 @@ import gevent
 from locust.env import Environment
 from locust.rpc import Message
 from locust.runners import (
+    STATE_INIT,
     STATE_MISSING,
     STATE_RUNNING,
     STATE_STOPPED,
@@ -53,6 +54,14 @@ class LoadMaster(MasterRunner):  # type: ignore[misc]
         """Sets the number of workers that the load should have. Its start waits for them."""
         self.roster.expected = processes
         self.environment.parsed_options.expect_workers = processes
+
+    def change_first_start(self, users: int) -> bool:
+        """Gives Locust's automatic start this number of users. Returns False if it is too late for that."""
+        if self.state != STATE_INIT or self._open_starts:
+            return False
+        self.environment.parsed_options.num_users = users
+        self.environment.parsed_options.spawn_rate = users
+        return True
 
     def start(self, user_count: int, spawn_rate: float, *arguments: Any, **options: Any) -> None:
         """Divides the users among the live workers. In many pods, no process gets more than its limit."""

@@ -92,8 +92,9 @@ async def test_scaling_keeps_the_master_and_the_other_pods(lab: Lab, load: FakeL
 
 async def test_a_master_that_still_waits_hears_of_scaling(lab: Lab, load: FakeLoad) -> None:
     await start_master(lab, load, STANDING)
-    lab.apply("LoadTest", "demo", STANDING | {"workerPods": 1})
+    lab.apply("LoadTest", "demo", STANDING | {"workerPods": 1, "users": 7})
     await until(lambda: load.offer.worker_pods == 1)
+    assert load.offer.users == 7, "fewer pods may be unable to run the earlier users"
 
 
 async def test_the_first_worker_pods_need_a_new_master(lab: Lab) -> None:

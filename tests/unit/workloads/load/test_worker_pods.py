@@ -396,3 +396,16 @@ print(json.dumps(next(dispatcher)))
         for index in range(users["User"])
     ]
     assert sorted(turns) == list(range(7))
+
+
+def test_a_master_that_still_waits_starts_with_the_users_of_its_latest_offer(tmp_path: Path) -> None:
+    with _serving_http(tmp_path, LOCUSTFILE) as config, pods_of(tmp_path, config | {"users": 2001}) as pods:
+        pods.start_master()
+        pods.wait_for(bool)
+        pods.post("offer", {"workerPods": 1, "users": 4})
+        pods.start_worker("worker-0")
+        wait_until(lambda: "No run time limit" in pods.read_log("master"), "Locust's own start", within_s=30)
+        status = pods.wait_for(lambda status: status["phase"] == "running" and status["users"])
+        assert (status["users"], status["usersWanted"]) == (4, 4)
+        assert [change["what"] for change in status["changes"] if change["by"] == "spec"] == ["users"]
+        assert pods.read_log("master").count("Ramping to") == pods.read_log("master").count("Ramping to 4 ")
