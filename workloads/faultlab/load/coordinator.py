@@ -50,7 +50,7 @@ from faultlab.load.drivers import addresses
 from faultlab.load.limit.meter import LimitMeter
 from faultlab.load.main import find_config_problem
 from faultlab.load.master import LoadMaster
-from faultlab.load.master_link import DISMISS, REPORT, SETTINGS, MasterLink
+from faultlab.load.master_link import DISMISS, END, REPORT, SETTINGS, MasterLink
 from faultlab.load.recorder import merge_paces
 from faultlab.load.reports import WorkerReport, build_report, summarize_reports
 from faultlab.load.roster import Roster, Worker
@@ -148,6 +148,7 @@ class Coordinator[WorkerT: BaseWorker]:
             self.roster = runner.roster
             runner.before_spawning = self._publish
             runner.register_message(REPORT, self._handle_report)
+            runner.register_message(END, lambda **_: runner.quit(), concurrent=True)
             if self.roster.is_remote:
                 self._attach_collector(runner)
             return
@@ -164,7 +165,7 @@ class Coordinator[WorkerT: BaseWorker]:
         link = MasterLink(runner, worker, self._change_log, self._user_log, self._follow, is_remote=is_remote)
         if is_remote:
             serve_excerpts(self._config, runner, worker, self._start_ns)
-            environment.events.quitting.add_listener(lambda **_: link.leave(self._drain))
+        environment.events.quitting.add_listener(lambda **_: link.leave(self._drain))
         if self._is_service_load and self._loop_watch is None:
             gevent.spawn(self._watch_worker, worker)
 

@@ -29,6 +29,8 @@ REPORT: Final = "faultlab-report"
 SETTINGS: Final = "faultlab-settings"
 DISMISS: Final = "faultlab-dismiss"
 """Tells a worker that has failed to end its pod, so that the load gets a new one."""
+END: Final = "faultlab-end"
+"""Tells the master that the Locust file has called `quit` in a worker."""
 REPORT_INTERVAL_S: Final = 0.5
 GIVE_UP_AFTER_S: Final = 300
 """A worker pod exits after this long without its master."""
@@ -62,6 +64,8 @@ class MasterLink:
         self._paused_users: dict[str, int] | None = None
         self._may_exit = False
         self._is_leaving = False
+        self._quit_runner = runner.quit
+        runner.quit = self._quit
         runner.register_message(SETTINGS, self._handle_settings)
         runner.register_message(DISMISS, self._handle_dismissal)
         gevent.spawn(self._report_forever)
@@ -69,9 +73,11 @@ class MasterLink:
     def leave(self, drain: Callable[[], None]) -> None:
         """Hands this worker's share to the others, ends its operations with `drain`, and closes its history.
 
-        Then waits a limited time for the master to fetch the rest.
+        Then waits a limited time for the master to fetch the rest. A local worker has nothing to hand over.
         """
         self._is_leaving = True
+        if not self._is_remote:
+            return
         if not self._runner.greenlet:
             return  # The runner has quit, and hears the master no more.
         if self._user_log and self._user_log.may_audit() and self._worker.phase != "finished":
@@ -85,6 +91,21 @@ class MasterLink:
         with gevent.Timeout(EXIT_TIMEOUT_S, False):
             while not self._may_exit and self._silent_s < LOST_AFTER_S:
                 gevent.sleep(0.01)
+
+    def _quit(self) -> None:
+        """Stands in for the runner's `quit`. Unless the process is exiting, asks the master to end the load.
+
+        As in a load of one process, the call does not return to a user.
+        """
+        if self._is_leaving:
+            self._quit_runner()
+            return
+        self._runner.send_message(END)
+        if gevent.getcurrent() in self._runner.user_greenlets:
+            while self._worker.phase == "running":
+                gevent.sleep(REPORT_INTERVAL_S)
+                self._runner.send_message(END)  # A reconnection may have lost it.
+            raise gevent.GreenletExit
 
     def _handle_dismissal(self, **_: Any) -> None:
         """Leaves as if the pod were deleted. The operator replaces no pod that exits with an error."""
@@ -131,7 +152,7 @@ class MasterLink:
             if self._is_remote:
                 self._silent_s += REPORT_INTERVAL_S
         log.error("the load's master has not answered for %d s, so this worker ends", GIVE_UP_AFTER_S)
-        self._runner.quit()
+        self._quit_runner()
 
     def _build_report(self) -> WorkerReport:
         """Builds a report with all that the master shows, and with its times on the master's clock."""

@@ -385,3 +385,37 @@ def test_the_gap_of_a_locust_file_begins_with_the_oldest_open_request(tmp_path: 
             _, events = _finish(pods)
     (gap,) = [event for event in events if event.f == GAP]
     assert 0 < gap.time < hung_ns
+
+
+QUITS = """
+    class Quitter(HttpUser):
+        fixed_count = 1
+
+        @task
+        def quit(self):
+            self.client.get("/last")
+            self.environment.runner.quit()
+            self.client.get("/never")
+"""
+
+
+@pytest.mark.parametrize(
+    "layout", [{"workerPods": 2}, {"workerPods": None, "workers": 2}], ids=["pods", "local"]
+)
+def test_a_task_that_quits_in_a_worker_ends_the_load(tmp_path: Path, layout: dict[str, Any]) -> None:
+    with fake_service.serving() as service:
+        config = _service_config(tmp_path, service.server_port, VISITOR + QUITS + AUDIT, **layout)
+        with pods_of(tmp_path, config, IMPATIENT) as pods:
+            pods.start_master()
+            for index in range(layout["workerPods"] or 0):
+                pods.start_worker(f"worker-{index}")
+            status = pods.wait_for(
+                lambda status: status["phase"] in ("finished", "failed") or service.paths.count("/last") > 1
+            )
+            assert (status["phase"], status["ended"]) == ("finished", "at the request of its locustfile")
+            events = _fetch_history(pods)
+    assert "GET /last" in {event.key for event in events}
+    assert "/never" not in service.paths
+    notes = {event.f: event for event in events if event.process == "nemesis"}
+    assert GAP not in notes
+    assert {audit["process"] for audit in notes[USERS].value["audits"]} == {0, 1, "master"}
