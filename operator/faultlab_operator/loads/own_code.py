@@ -9,6 +9,7 @@ import re
 from typing import Final
 
 from faultlab.contract.locustfile.files import BadFiles, check_path
+from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import Blocked, NotFound
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.loads.locustfile import Locustfile
@@ -26,14 +27,14 @@ def reword_for_field(message: str, field: str) -> str:
     return message if field == "locustfile" else re.sub(r"(?<![-\w])locustfile\b|Locust file", field, message)
 
 
-async def check_locustfile(kube: KubeClient, namespace: str, locustfile: Locustfile) -> None:
-    """Raises CannotStart unless the files are valid.
+async def check_locustfile(kube: KubeClient, namespace: str, locustfile: Locustfile) -> Object | None:
+    """Raises CannotStart unless the files are valid. Returns the user's ConfigMap, if they are in one.
 
     If the Locust file is in a ConfigMap, that ConfigMap and its key must exist.
     """
     _check_files(locustfile)
     if (reference := locustfile.config_map) is None:
-        return
+        return None
     try:
         config_map = await kube.get("ConfigMap", namespace, reference.name)
     except NotFound as error:
@@ -49,6 +50,7 @@ async def check_locustfile(kube: KubeClient, namespace: str, locustfile: Locustf
             f"ConfigMap {reference.name} has no key {reference.key}: write one of its keys in "
             f"locustfile.configMap.key ({', '.join(keys[:8]) or 'it has none'})",
         )
+    return config_map
 
 
 def _check_files(locustfile: Locustfile) -> None:

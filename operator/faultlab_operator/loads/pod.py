@@ -104,6 +104,20 @@ def get_join_secret_name(load: LoadTest) -> str:
     return f"{load.metadata.name}-load-join-{load.metadata.uid[:8]}"
 
 
+def _get_code_copy_name(load: LoadTest) -> str:
+    """Returns the name of `build_code_copy`'s ConfigMap. The uid keeps it apart from the user's own."""
+    return f"{load.metadata.name}-load-code-{load.metadata.uid[:8]}"
+
+
+def build_code_copy(load: LoadTest, original: Mapping[str, Object]) -> Object:
+    """Returns a copy of the user's ConfigMap, so that later worker pods run the master's code."""
+    system = load.spec.system
+    labels = build_child_labels(APP, COMPONENT, load.metadata.name, system.kind, system.name)
+    metadata = build_child_metadata(_get_code_copy_name(load), "LoadTest", load.metadata, labels)
+    files = {field: original[field] for field in ("data", "binaryData") if original.get(field)}
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, **files}
+
+
 def choose_scheduling(load: LoadTest, defaults: Scheduling) -> Scheduling:
     """Returns the scheduling fields of the load's only pod, or of its master.
 
@@ -401,9 +415,11 @@ def _iter_optional_volumes(load: LoadTest, secrets: SecretCopy | None, tls: Tls 
         yield "tls", TLS_FOLDER, build_config_volume(CA_FILE)
     if user_code is not None and (user_code.files or user_code.packed_files):
         yield "files", FILES_FOLDER, build_config_volume(FILES_KEY)
-    if user_code is not None and (user_code.inline or user_code.config_map):
-        user_volume = user_code.config_map and {"configMap": {"name": user_code.config_map.name}}
-        yield "locustfile", LOCUSTFILE_FOLDER, user_volume or build_config_volume(DEFAULT_KEY)
+    if user_code is not None and user_code.config_map:
+        name = _get_code_copy_name(load) if load.spec.worker_pods else user_code.config_map.name
+        yield "locustfile", LOCUSTFILE_FOLDER, {"configMap": {"name": name}}
+    elif user_code is not None and user_code.inline:
+        yield "locustfile", LOCUSTFILE_FOLDER, build_config_volume(DEFAULT_KEY)
 
 
 def _build_pod_spec(

@@ -23,7 +23,7 @@ from faultlab_operator.errors import Blocked, MemberUnreachable, Refused
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.loads.offers import build_offer, dump_fixed_fields
 from faultlab_operator.loads.own_code import check_locustfile, read_ca_certificates, reword_for_field
-from faultlab_operator.loads.pod import SecretCopy, build_load_children, choose_scheduling
+from faultlab_operator.loads.pod import SecretCopy, build_code_copy, build_load_children, choose_scheduling
 from faultlab_operator.loads.protocol import choose_protocol, describe_protocol_mismatch, list_endpoints
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
 from faultlab_operator.loads.secrets import copy_secrets, create_join_key
@@ -156,12 +156,13 @@ class LoadTestReconciler:
         ca = ""
         login = kind.clients.login(system)
         secrets = None
+        code = None
         problem = describe_protocol_mismatch(load.spec, kind.clients.speaks(system))
         reason = "WrongProtocol"
         if not problem:
             try:
                 if (user_code := load.spec.own_code) is not None:
-                    await check_locustfile(kube, namespace, user_code)
+                    code = await check_locustfile(kube, namespace, user_code)
                 ca = "" if tls is None else await read_ca_certificates(kube, namespace, tls)
                 secrets = await copy_secrets(kube, load, login)
                 if load.spec.worker_pods:
@@ -178,6 +179,8 @@ class LoadTestReconciler:
         config, pod = self._build_children(load, system, progress, ca, secrets)
         try:
             await kube.apply(config)
+            if code is not None and load.spec.worker_pods:
+                await kube.apply(build_code_copy(load, code))
             await keep_pod(
                 self._services, pod, self._hash_settings(load, system), is_standing=load.is_standing
             )

@@ -245,3 +245,19 @@ def test_the_charts_placement_is_the_masters_and_the_loads_own_the_workers() -> 
     own = {"nodeSelector": {"pool": "big"}}
     assert [pod["nodeSelector"]["pool"] for pod in build_pod_specs(own, chart)] == ["safe", "big"]
     assert [pod["nodeSelector"]["pool"] for pod in build_pod_specs(own, NO_SCHEDULING)] == ["big", "big"]
+
+
+async def test_an_edit_of_the_users_config_map_reaches_no_later_worker_pod(lab: Lab, load: FakeLoad) -> None:
+    files = {"data": {"locustfile.py": "first"}, "binaryData": {"users.bin": "AAAA"}}
+    own = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "files", "namespace": NAMESPACE}}
+    await lab.services.kube.apply(own | files)
+    spec = STANDING | {"locustfile": {"configMap": {"name": "files"}}}
+    await run(lab, load, spec)
+    await lab.services.kube.apply(own | {"data": {"locustfile.py": "second"}})
+    lab.apply("LoadTest", "demo", spec | {"workerPods": 3})
+    await until(lambda: get_uid(lab, THIRD))
+    for pod in ("demo-load", THIRD):
+        volumes = {volume["name"]: volume for volume in lab.get("Pod", pod)["spec"]["volumes"]}
+        mounted = lab.get("ConfigMap", volumes["locustfile"]["configMap"]["name"])
+        assert {field: mounted.get(field) for field in files} == files
+    assert mounted["metadata"]["ownerReferences"][0]["kind"] == "LoadTest"
