@@ -8,6 +8,7 @@ from typing import Final
 
 from faultlab.text import join_names
 from faultlab_operator.common.formatting import abridge
+from faultlab_operator.common.load_pods import find_load_name, is_worker_pod_name
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Cache
@@ -140,6 +141,25 @@ class ContinuityTracker:
         write.condition("Joined", True, "PutOnOneSide" if affected else "Uncut", message)
         await write.save("Joined", message)
         self._leases.sync()
+
+    async def note_added_workers(self, fault: FaultResource, write: FaultStatusWriter, cache: Cache) -> None:
+        """Names the worker pods that scaling has added to a load whose links the fault covers.
+
+        They were not there when the links were chosen, so they escape it.
+        """
+        covered = FAULTS[fault.kind_name].touches(fault)
+        loads = set(filter(None, map(find_load_name, covered)))
+        if not (fault.spec.on_links and loads):
+            return
+        try:
+            workers = filter(is_worker_pod_name, find_scope(fault, cache).load_pods)
+        except NotYet, Refusal:
+            return
+        if added := [pod for pod in workers if find_load_name(pod) in loads and pod not in covered]:
+            message = f"the fault does not cover {join_names(abbreviate_names(added))}, added after it began"
+            if message != fault.status.condition("CoversLoad").message:
+                write.condition("CoversLoad", False, "WorkerPodsAdded", message)
+                await write.save("WorkerPodsAdded", message, warning=True)
 
     def note_resumption(self, fault: FaultResource) -> None:
         """Takes ownership of a fault that was lifted when this operator started, so that its absence is no

@@ -519,6 +519,7 @@ class FaultReconciler:
         if not any(side.follow for side in fault.spec.all_sides):
             await self._continuity.note_replacement(fault, write, self._services.cache, changing)
         await self._continuity.admit_newcomers(fault, write, self._faults.all(), self._services)
+        await self._continuity.note_added_workers(fault, write, self._services.cache)
         if changing:
             await self._continuity.note_escape(fault, write, self._faults.all(), self._services)
         if not changing or not fault.status.observed_at:

@@ -15,6 +15,7 @@ from faultlab_operator.scenario.run_record import compute_client_sides
 
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until
+from tests.support.sentences import assert_mentions
 from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import MEMBERS, NAMESPACE, Lab, make_lab
 
@@ -98,3 +99,18 @@ async def test_a_worker_pod_stays_with_its_zone(lab: Lab) -> None:
         await until(lambda: lab.status(key).get("observedAt"))
         reached = [{name for name in MEMBERS if not lab.agents.is_cut(name, pod)} for pod in WORKERS]
     assert reached == [{"demo-1", "demo-3"}, {"demo-0", "demo-2", "demo-4"}, {"demo-1", "demo-3"}]
+
+
+@pytest.mark.parametrize("clients", ["split", "majority", "both"])
+async def test_a_fault_on_a_loads_links_names_the_pod_that_scaling_has_added(lab: Lab, clients: str) -> None:
+    key = await lab.partition(topology=MINORITY, clients=clients, duration="3s")
+    async with driven(lab, key):
+        await until(lambda: lab.status(key).get("observedAt"))
+        assert "CoversLoad" not in lab.conditions(key)
+        load = lab.cache.get("LoadTest", NAMESPACE, "demo")
+        lab.kube.put({**load, "spec": {**load["spec"], "workerPods": 4}})
+        lab.pod("demo-load-worker-3", "10.0.0.23", "node-0", component="load-worker")
+        await until(lambda: lab.status(key).get("healVerifiedAt"))
+    assert lab.conditions(key).get("CoversLoad") == (None if clients == "both" else "False")
+    if clients != "both":
+        assert_mentions(lab.message(key, "CoversLoad"), "demo-load-worker-3", absent=WORKERS[0])
