@@ -72,15 +72,20 @@ def measure_processes(options: argparse.Namespace) -> Table:
 
 
 def measure_pods(options: argparse.Namespace) -> Table:
-    """Compares loads in one and in four worker pods with distributed Locust."""
+    """Compares loads in one and in four worker pods with distributed Locust.
+
+    Four processes in one pod show what it costs to share this machine's cores, whatever the pods.
+    """
     loads = {
         "stock, 4 workers": partial(run_stock, options.users * 4, workers=4),
         "lab, workerPods: 4": partial(run_lab, options.users * 4, pods=4),
+        "lab, workers: 4": partial(run_lab, options.users * 4, workers=4),
         "lab, workerPods: 1": partial(run_lab, options.users, pods=1),
     }
     table = compare(loads, options)
     four = table["lab, workerPods: 4"]
-    four["percent_above_one_pod"] = (four["cpu_us"] / table["lab, workerPods: 1"]["cpu_us"] - 1) * 100
+    for name in ("lab, workers: 4", "lab, workerPods: 1"):
+        table[name]["four_pods_percent_more"] = (four["cpu_us"] / table[name]["cpu_us"] - 1) * 100
     return table
 
 

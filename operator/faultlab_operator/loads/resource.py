@@ -342,7 +342,7 @@ class LoginSecret(Model):
 
 
 MAX_WORKERS: Final = 100
-"""The most processes of one load, in all its worker pods."""
+"""The most processes of one load, in all its worker pods. They take half of the master's one core."""
 MAX_NAME_WITH_WORKER_PODS: Final = 63 - len(list_worker_pod_names("", MAX_WORKERS)[-1])
 _PROCESSES: Final = "self.workers * (has(self.workerPods) ? self.workerPods : 1)"
 _TIMES_FITS: Final = f"times * double(self.users) <= {MAX_USERS_PER_PROCESS}.0 * double({_PROCESSES})"

@@ -130,8 +130,9 @@ def also_dropped(run: Run) -> set[Call]:
 
 
 def without_lost(run: Run) -> list[Call]:
+    """A counter shows how many increments it has lost, but not which, so they all stay."""
     gone = {*lost(run), *also_dropped(run)}
-    return [call for call in run.calls if call not in gone]
+    return [call for call in run.calls if call not in gone or call.invoke["f"] == "incr"]
 
 
 @rule(r"^<n> reads? from <names> returned a value that was out of date by up to <time>")
