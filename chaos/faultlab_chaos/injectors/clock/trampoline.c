@@ -2,14 +2,14 @@
  *
  * The vDSO's own functions jump here, and what they were is called from here. `trampoline.py` reads these bytes from
  * `trampoline-ARCHITECTURE.bin`, and knows the places of what it writes. Built with
- * gcc (Debian 12.2.0-14) by
+ * gcc (Debian 12.2.0-14), which has both targets and calls C23 `gnu2x`, by
  *
- *   x86_64-linux-gnu-gcc -O2 -falign-functions=1 -falign-jumps=1 -falign-loops=1 -fPIC -ffreestanding
+ *   x86_64-linux-gnu-gcc -std=gnu2x -O2 -falign-functions=1 -falign-jumps=1 -falign-loops=1 -fPIC -ffreestanding
  *      -fno-toplevel-reorder -fno-stack-protector -fno-asynchronous-unwind-tables -fcf-protection=none
  *      -mgeneral-regs-only -c trampoline.c -o trampoline.o
  *   x86_64-linux-gnu-objcopy -O binary -j .text trampoline.o trampoline-x86_64.bin
  *
- *   aarch64-linux-gnu-gcc -Os -mcmodel=tiny -fno-pic -ffreestanding -fno-toplevel-reorder -fno-stack-protector
+ *   aarch64-linux-gnu-gcc -std=gnu2x -Os -mcmodel=tiny -fno-pic -ffreestanding -fno-toplevel-reorder -fno-stack-protector
  *      -fno-asynchronous-unwind-tables -mbranch-protection=none -mgeneral-regs-only -ffixed-x18 -ffixed-x28
  *      -c trampoline.c -o trampoline.o
  *   aarch64-linux-gnu-objcopy -O binary -j .text trampoline.o trampoline-arm64.bin
