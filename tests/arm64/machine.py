@@ -116,10 +116,12 @@ async def _fetch_python(work: Path, root: Path) -> None:
     platform = rattler.Subdir("linux-aarch64")
     records = await rattler.solve(
         ["conda-forge"],
-        [f"python {PYTHON}.*", "python-gil"],
+        [f"python {PYTHON}.* *_cp{PYTHON.replace('.', '')}"],  # not the free-threaded build
         platforms=[platform, "noarch"],
         virtual_packages=[
-            rattler.GenericVirtualPackage(rattler.PackageName(name), rattler.Version(version), "0")
+            rattler.GenericVirtualPackage(
+                rattler.PackageName(name), rattler.Version(version), rattler.BuildString("0")
+            )
             for name, version in (("__glibc", "2.36"), ("__linux", "6.1"), ("__unix", "0"))
         ],
     )
