@@ -7,7 +7,7 @@ from faultlab.contract.limit import Limit, LimitStep
 from faultlab.contract.run import TableRecord
 from faultlab_operator.common.formatting import format_percent, format_quantity
 
-_HEADS: Final = ("offered", "answered", "median", "p99", "errors", "load's CPU", "broken by")
+_HEADS: Final = ("offered", "answered", "median", "p99", "errors", "load's CPU", "load's lag", "broken by")
 
 
 def describe_limit(limit: Limit) -> str:
@@ -51,6 +51,7 @@ def _build_row(step: LimitStep) -> tuple[str, ...]:
         _format_ms(step.p99_ms),
         format_percent(step.error_rate),
         format_percent(step.generator_busy),
+        _format_ms(step.generator_lag_ms),
         step.broken_by or "-",
     )
 
