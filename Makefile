@@ -205,7 +205,7 @@ docs: $(SITE_VENV)/.installed ## Build the manual's site, for `faultlab docs` an
 	@PYTHONPATH=cli:operator:workloads:chaos:course:tools/site/browser $(SITE_VENV)/bin/python tools/site/build.py
 
 pictures: install docs ## Make the manual's pictures anew from real runs, or ONLY=sandbox or ONLY=examples (needs Chromium, and a quiet machine)
-	@$(BIN)/pip install --quiet --disable-pip-version-check 'pillow>=11,<13'
+	@$(BIN)/pip install --quiet --disable-pip-version-check 'pillow>=13.1,<14'
 	PYTHONPATH=. $(BIN)/python tools/pictures.py $(ONLY)
 
 # The wheel is built from the checkout, as the source archive has no site.
