@@ -19,7 +19,7 @@ from faultlab_operator.report.series import Buckets, bucket_operations
 from faultlab_operator.report.service import bucket_requests, find_requests_end_ns
 
 MAX_ROWS: Final = 7 * 24 * 3600
-"""In a run of more than a week, a row counts the operations of several seconds."""
+"""The most rows of the CSV: a week's seconds. In a longer run, each row covers several seconds."""
 _PERCENTILES: Final = (50, 95, 99, 100)
 _HEADINGS: Final = (
     "second", "time", "operations", "ok", "errors", "unknown", "p50_ms", "p95_ms", "p99_ms", "max_ms",

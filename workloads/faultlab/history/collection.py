@@ -32,8 +32,8 @@ class Excerpt(msgspec.Struct, frozen=True, rename="camel"):
     """Whether the history is closed, and ends with these lines."""
     clock: ClockReading
     pending_ns: int | None = None
-    """For a source that writes an operation only when it ends: those that began before this time of its
-    history are in its files."""
+    """The history time before which every operation that began is in the source's files. Only a source that
+    writes operations when they end sets it."""
 
     @property
     def has_backlog(self) -> bool:

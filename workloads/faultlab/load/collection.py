@@ -180,7 +180,9 @@ def _list_operations(config: LoadConfig, mixes: Iterable[Mix]) -> tuple[str, ...
     all_weights: list[Mapping[str, int]] = [msgspec.structs.asdict(mix) for mix in mixes]
     if config.client is not None:
         all_weights = [config.client.weights or CLIENT_WORKLOADS[config.client.workload].weights]
-    operations = {f for weights in all_weights for f, weight in weights.items() if weight}
+    operations: set[str] = set()
+    for weights in all_weights:
+        operations.update(f for f, weight in weights.items() if weight)
     for workload in WORKLOADS.values():
         if operations.intersection(workload.changes):
             operations.add(workload.changes[0])  # It stands in for the others, as a write does for a cas.

@@ -86,7 +86,7 @@ class HistoryRecorder:
         self.past_start_up = 0
         """See `LoadStatus.past_start_up`."""
         self._completions: list[Completion] = []
-        """In the order of time."""
+        """The recent completions, oldest first."""
         self._writes_offered: deque[int] = deque()
 
     def allocate_process(self) -> int:

@@ -339,7 +339,7 @@ class StoreWorker(BaseWorker):
         self.phase = "finished"
 
     def _take_share(self, share: Share) -> None:
-        """Also moves the clients to their new homes, and the sequential keys to this worker's new turn."""
+        """Takes a new place among the workers, which changes the clients' homes and the sequential keys."""
         super()._take_share(share)
         self._mixture.take_share(share)
         for index, client in enumerate(self._clients):

@@ -17,7 +17,7 @@ class Share(msgspec.Struct, frozen=True):
     """One worker's place among those that are live."""
 
     rank: int
-    """From 0 up to `workers`. Unlike the worker's number, it changes when others come and go."""
+    """The worker's position among the live ones, from 0. It changes when other workers come and go."""
     workers: int
     first_key: int = 0
     """A number of the `sequential` distribution beyond those that were taken under earlier shares."""
@@ -30,7 +30,7 @@ class Traffic(msgspec.Struct, frozen=True):
     keys: Keys
     first_keys: Keys
     prefix: str
-    """With `first_keys`, this decides the keys' names. A later pod's configuration may have newer ones."""
+    """The prefix of the keys' names. It comes from the master, as a later pod may be configured otherwise."""
 
 
 class WorkerSettings(msgspec.Struct, frozen=True):
@@ -54,8 +54,8 @@ class WorkerSettings(msgspec.Struct, frozen=True):
     now_ns: int = 0
     """The master's monotonic clock when it sent this."""
     wall_ns: int = 0
-    """Its wall clock at that time."""
+    """The master's wall clock when it sent this."""
     start_ns: int = 0
-    """The history's time zero on its monotonic clock."""
+    """The history's time zero on the master's monotonic clock."""
     traffic: Traffic | None = None
     """None as long as the mix and the keys have never changed."""

@@ -110,7 +110,9 @@ def select(
             f"{len(members.names)}: select a system with more replicas",
         )
     zones = zones or {}
-    member_zones = {zone: [pod for pod in pods if pod in members.names] for zone, pods in zones.items()}
+    member_zones: dict[str, list[str]] = {}
+    for zone, pods in zones.items():
+        member_zones[zone] = [pod for pod in pods if pod in members.names]
     try:
         cut_off, grudge = _apply_topology(
             spec, members, spec.topology.zones or member_zones, random.Random(seed)
@@ -121,11 +123,10 @@ def select(
     _check_cuts_something(spec, grudge)
     selection = Selection(cut_off, grudge, members.leader)
     reached = _place_clients(spec, members.names, selection, load_pods, zones)
-    cuts = [
-        grudges.separate([pod], unreachable)
-        for pod, side in reached.items()
-        if (unreachable := [name for name in members.names if name not in side])
-    ]
+    cuts = []
+    for pod, side in reached.items():
+        if unreachable := [name for name in members.names if name not in side]:
+            cuts.append(grudges.separate([pod], unreachable))
     return replace(selection, grudge=grudges.merge(grudge, *cuts))
 
 
@@ -281,11 +282,11 @@ def _place_clients(
             "NoClients", "clients: split needs a load with worker pods: write workerPods in the load"
         )
     sides = sorted(_find_groups(members, selection) or filter(None, (rest, cut_off)), key=len, reverse=True)
-    neighbours = {pod: set(pods) for pods in zones.values() for pod in pods}
     turns = itertools.cycle(sides)
     reached: dict[str, Sequence[str]] = {}
     for pod in workers:
-        own_sides = [side for side in sides if neighbours.get(pod, set()).intersection(side)]
+        neighbours = next((set(pods) for pods in zones.values() if pod in pods), set())
+        own_sides = [side for side in sides if neighbours.intersection(side)]
         reached[pod] = own_sides[0] if own_sides else next(turns)
     return reached
 

@@ -168,8 +168,11 @@ def allow_for_gaps(result: DurabilityResult, gaps: Sequence[TimedGap]) -> Durabi
     if not any(gap.may_write for gap in gaps):
         return result
 
+    removable: set[str] = set()
+    for gap in gaps:
+        removable.update(f for f, remover in _REMOVED_BY.items() if gap.may_have(remover))
+
     def select_proven(writes: Sequence[Operation]) -> list[Operation]:
-        removable = {f for f, remover in _REMOVED_BY.items() if any(gap.may_have(remover) for gap in gaps)}
         return [write for write in writes if write.f not in removable]
 
     skipped = {member: select_proven(writes) for member, writes in result.skipped.items()}

@@ -121,7 +121,7 @@ class OwnClientWorker(StoreWorker):
         return super().create_next_client()
 
     def follow(self, settings: WorkerSettings) -> None:
-        """Also learns of a master's setup, and of the members that worker 0 has to ask for the leader."""
+        """Applies the settings, notes whether the master's setup is done, and follows changed members."""
         super().follow(settings)
         if settings.is_set_up and not self.is_set_up:
             self._marker.touch()

@@ -77,7 +77,7 @@ class Keyspace:
         hot_items: int | None = None,
         numbers_from: int | None = None,
     ) -> None:
-        """With `numbers_from`, values are numbers above it."""
+        """Creates the keyspace. If `numbers_from` is given, the values are numbers above it."""
         self.count = count
         """The number of keys of each type, numbered from 0."""
         self.hot_items = hot_items
