@@ -51,6 +51,7 @@
 - Test a store:
     - your-own-store.md
     - your-own-client.md
+    - own-lock.md
     - phases.md
     - highest-rate.md
     - published-findings.md

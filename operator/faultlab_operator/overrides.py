@@ -98,7 +98,7 @@ def _parse_override_value(path: str, text: str) -> Any:
     is_variable = path.startswith(
         ("load.locustfile.env.", "load.client.env.", "load.locustfile.settings.", f"{ENV}.")
     )
-    is_text = is_variable or path in ("title", "description", "unpreventable")
+    is_text = is_variable or ".lockClass.env." in path or path in ("title", "description", "unpreventable")
     try:
         f"{path}{text}".encode()
         if is_text and not re.fullmatch(_QUOTED_OR_NULL, text):

@@ -37,7 +37,7 @@ class RunRequest:
     secrets: tuple[str, ...] = ()
     notify: Callable[[str], object] = lambda _: None
     """Receives warnings, and the lines that list the files sent with the Locust file or the client."""
-    client: Path | None = None
+    clients: tuple[Path, ...] = ()
 
     def read(self) -> list[Manifest]:
         """Returns all documents of the file without validating them. Raises CliError."""
@@ -56,8 +56,8 @@ class RunRequest:
             arguments += ["--only", self.only]
         for locustfile in self.locustfiles:
             arguments += ["--locustfile", str(locustfile)]
-        if self.client is not None:
-            arguments += ["--client", str(self.client)]
+        for client in self.clients:
+            arguments += ["--client", str(client)]
         arguments += [f"--include={path}" for path in self.include]
         arguments += [f"--exclude={pattern}" for pattern in self.exclude]
         arguments += [f"--secret={reference}" for reference in self.secrets]
@@ -72,7 +72,7 @@ def build_request(
     only: str | None,
     settings: Sequence[str] | None,
     locustfiles: Sequence[Path] | None,
-    client: Path | None,
+    clients: Sequence[Path] | None,
     include: Sequence[str] | None,
     exclude: Sequence[str] | None,
     secrets: Sequence[str] | None,
@@ -84,7 +84,7 @@ def build_request(
         tuple(settings or ()),
         tuple(locustfiles or ()),
         options,
-        client=client,
+        clients=tuple(clients or ()),
         include=tuple(include or ()),
         exclude=tuple(exclude or ()),
         secrets=tuple(secrets or ()),
@@ -199,13 +199,13 @@ def _apply_request(
 
     Also sets `spec.invocation`, from which the verdict builds the commands that it suggests.
     """
-    if request.client is not None:
-        from faultlab_cli.runs.locustfile import with_client
+    if request.clients:
+        from faultlab_cli.runs.own_locks import with_clients
 
         if request.locustfiles:
             raise CliError("--locustfile is for a service, and --client for a store: leave one out")
-        document = with_client(
-            document, request.client, include=request.include, exclude=request.exclude, notify=request.notify
+        document = with_clients(
+            document, request.clients, include=request.include, exclude=request.exclude, notify=request.notify
         )
     if request.secrets:
         from faultlab_cli.runs.secrets import with_secrets

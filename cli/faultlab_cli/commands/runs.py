@@ -57,12 +57,13 @@ Locustfile = Annotated[
     ),
 ]
 Client = Annotated[
-    Path | None,
+    list[Path] | None,
     typer.Option(
         "--client",
         metavar="FILE",
-        help="Python file whose Client class sends the requests (for speaks: client). The modules that "
-        "it imports and the data that it names are sent with it.",
+        help="Python file whose Client class sends the requests (for speaks: client), or whose Lock "
+        "class joins the scenario's LockComparison. The modules that it imports and the data that it names "
+        "are sent with it. May be repeated for locks.",
     ),
 ]
 Include = Annotated[
@@ -140,7 +141,7 @@ def run(
         typer.Option("--keep", help="Leave the systems and the embedded world running, for inspection."),
     ] = False,
     locustfiles: Locustfile = None,
-    client: Client = None,
+    clients: Client = None,
     include: Include = None,
     exclude: Exclude = None,
     secrets: Secrets = None,
@@ -201,7 +202,7 @@ def run(
         only=only,
         settings=settings,
         locustfiles=locustfiles,
-        client=client,
+        clients=clients,
         include=include,
         exclude=exclude,
         secrets=secrets,

@@ -13,6 +13,7 @@ from faultlab.contract.addresses import strip_host_brackets
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab_cli.errors import CliError
+from faultlab_cli.runs.own_locks import find_comparison
 
 OPERATION_TIMEOUT_S: Final = 2.0
 _MAX_NAME_LENGTH: Final = 40
@@ -36,24 +37,29 @@ def remove_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a short copy of the scenario, named NAME-check, that tests only whether the client works.
 
     The copy has the same systems and workload, no faults, a light load, and only the checks for a client.
-    Raises CliError if the load has no client workload.
+    Raises CliError if it has neither a LockComparison nor a load with a client workload.
     """
     short = copy.deepcopy(dict(scenario))
     spec = short.get("spec") or {}
-    load = spec.get("load")
-    if not isinstance(load, dict) or str(load.get("workload")) not in CLIENT_WORKLOADS:
-        raise CliError(f"the scenario needs load.workload: write one of {', '.join(CLIENT_WORKLOADS)}")
     for field in _FAULT_FIELDS:
         spec.pop(field, None)
+    checks = ["mutualExclusion"] if find_comparison(short) else _lighten_load(spec.get("load"))
+    spec["expect"] = [{"check": name} for name in checks]
+    spec |= {"title": "Does the client work without faults?", "warmUp": {"duration": "2s"}, "settle": "1s"}
+    short["metadata"]["name"] = f"{short['metadata']['name'][:_MAX_NAME_LENGTH].rstrip('-.')}-check"
+    return short
+
+
+def _lighten_load(load: Any) -> Sequence[str]:
+    """Gives the load a low, even rate, and returns the checks for its client. Raises CliError without one."""
+    if not isinstance(load, dict) or str(load.get("workload")) not in CLIENT_WORKLOADS:
+        raise CliError(f"the scenario needs load.workload: write one of {', '.join(CLIENT_WORKLOADS)}")
     for field in ("shape", "stop"):
         load.pop(field, None)
     # Keep the load light, or the client would be blamed for a slow machine.
     load["arrival"] = {"mode": "constantRate", "operationsPerSecond": 50}
     checks = [name for name in CLIENT_WORKLOADS[load["workload"]].checks if name in _CLIENT_CHECKS]
-    spec["expect"] = [{"check": name} for name in checks or _CLIENT_CHECKS[:1]]
-    spec |= {"title": "Does the client work without faults?", "warmUp": {"duration": "2s"}, "settle": "1s"}
-    short["metadata"]["name"] = f"{short['metadata']['name'][:_MAX_NAME_LENGTH].rstrip('-.')}-check"
-    return short
+    return checks or _CLIENT_CHECKS[:1]
 
 
 def has_client(scenario: Mapping[str, Any]) -> bool:

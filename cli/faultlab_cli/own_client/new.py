@@ -1,4 +1,4 @@
-"""`faultlab client new`: writes a client and a Scenario that run as they are."""
+"""`faultlab client new`: writes a client and a Scenario, or a lock, that run as they are."""
 
 import os
 from importlib.resources import files
@@ -10,6 +10,8 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
 from faultlab_cli.errors import CliError
 
 SCENARIO_FILE: Final = "scenario.yaml"
+LOCK: Final = "lock"
+LOCK_FILE: Final = "my_lock.py"
 
 
 def _read_template(name: str) -> str:
@@ -19,7 +21,9 @@ def _read_template(name: str) -> str:
 
 
 def render_starter_files(workload: str) -> dict[str, str]:
-    """Returns the texts of the starter client and its Scenario, by file name."""
+    """Returns the texts of the starter client and its Scenario, by file name. A lock needs no Scenario."""
+    if workload == LOCK:
+        return {LOCK_FILE: _read_template(LOCK_FILE)}
     definition = CLIENT_WORKLOADS[workload]
     values = {
         "workload": workload,

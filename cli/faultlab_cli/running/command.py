@@ -60,7 +60,7 @@ class RunCommand:
         """
         request = self.request
         with self.ci_reports.report_errors(request.only or request.file_or_name.stem):
-            if not request.locustfiles and request.client is None and (request.include or request.exclude):
+            if not request.locustfiles and not request.clients and (request.include or request.exclude):
                 raise CliError(
                     "--include and --exclude choose the files of a Locust file: add --locustfile FILE, or "
                     "--client FILE for those of a client"

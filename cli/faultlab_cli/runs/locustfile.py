@@ -21,7 +21,7 @@ from faultlab_cli.runs.load_files.inventory import encode_left_behind
 from faultlab_cli.runs.load_files.search import FileSearch, SearchResult
 from faultlab_cli.runs.load_files.settings import LocustSettings, collect_settings
 from faultlab_operator.common.formatting import format_bytes
-from faultlab_operator.loads.locustfile import DEFAULT_KEY, MAX_INLINE_LENGTH
+from faultlab_operator.resources.user_code import DEFAULT_KEY, MAX_INLINE_LENGTH
 
 MAX_LISTED: Final = 20
 _REPLACED_FIELDS: Final = (
@@ -60,7 +60,7 @@ def with_locustfile(
         if key not in _REPLACED_FIELDS
     }
     texts_by_file = {
-        Path(os.path.realpath(file.parent)) / file.name: _read_source(
+        Path(os.path.realpath(file.parent)) / file.name: read_source(
             file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task"
         )
         for file in _list_locustfiles(options)
@@ -134,12 +134,27 @@ def with_client(
             "--client needs a scenario whose load has a workload: write spec.load.workload with one of "
             f"{', '.join(CLIENT_WORKLOADS)}. `faultlab client new WORKLOAD` writes an example"
         )
-    client = {
-        key: value for key, value in _as_mapping(load.get("client")).items() if key not in _REPLACED_FIELDS
-    }
     if os.path.isdir(file):
         file /= DEFAULT_FILE
-    text = _read_source(file, "--client", "`class Client` with the workload's methods")
+    text = read_source(file, "--client", "`class Client` with the workload's methods")
+    client = pack_class(file, text, load.get("client"), "load.client", include, exclude, notify)
+    return {**scenario, "spec": {**spec, "load": {**load, "client": client}}}
+
+
+def pack_class(
+    file: Path,
+    text: str,
+    section: Any,
+    field: str,
+    include: Sequence[str],
+    exclude: Sequence[str],
+    notify: Callable[[str], object],
+) -> dict[str, Any]:
+    """Returns the manifest's section of a client or a lock, with this file and those that it needs.
+
+    `field` is the section's path for `--set`. Its other fields, such as `env`, are kept. Raises CliError.
+    """
+    client = {key: value for key, value in _as_mapping(section).items() if key not in _REPLACED_FIELDS}
     cwd = Path.cwd()
     file = Path(os.path.realpath(file.parent)) / file.name
     bundle = Bundle(file, cwd, include, exclude)
@@ -155,10 +170,9 @@ def with_client(
         del fields["leftBehind"]
         if file.name != DEFAULT_FILE:
             fields.setdefault("path", file.name)  # Errors name the file.
-    for line in _describe_bundle(file, bundle, settings, {*env, *_list_secret_variables(client)}, "client"):
+    for line in _describe_bundle(file, bundle, settings, {*env, *_list_secret_variables(client)}, field):
         notify(line)
-    client |= {name: value for name, value in fields.items() if value}
-    return {**scenario, "spec": {**spec, "load": {**load, "client": client}}}
+    return client | {name: value for name, value in fields.items() if value}
 
 
 def _as_mapping(value: Any) -> dict[str, Any]:
@@ -166,7 +180,7 @@ def _as_mapping(value: Any) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def _read_source(file: Path, option: str, expected_content: str) -> str:
+def read_source(file: Path, option: str, expected_content: str) -> str:
     """Returns the text of a Python file. Raises CliError if it is unreadable, too large, invalid or empty."""
     try:
         with file.open("rb") as stream:
@@ -246,7 +260,7 @@ def _list_secret_variables(locustfile: dict[str, Any]) -> list[str]:
 
 
 def _describe_bundle(
-    file: Path, bundle: Bundle, settings: LocustSettings, supplied: set[str], field: str = "locustfile"
+    file: Path, bundle: Bundle, settings: LocustSettings, supplied: set[str], field: str = "load.locustfile"
 ) -> Iterator[str]:
     """Yields the lines that say what is sent and what is not.
 
@@ -266,8 +280,8 @@ def _describe_bundle(
         yield f"Not sent: {_format_list(reasons)}. If the load needs one, name it with --include FILE"
     if variables := [name for name in settings.other_variables if name not in supplied]:
         yield (
-            f"Not sent: {_format_list(variables)}. If the load needs one: --set load.{field}.env.NAME=VALUE, "
-            "or --secret for a token"
+            f"Not sent: {_format_list(variables)}. If the load needs one: --set {field}.env.NAME=VALUE"
+            + (", or --secret for a token" if field.startswith("load.") else "")
         )
     if settings.set_aside:
         yield f"Note: {describe_ignored_settings(settings.set_aside)}"

@@ -8,7 +8,7 @@ from pydantic import ValidationError
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.manifest_files import Document
-from faultlab_operator.loads.locustfile import SecretSource
+from faultlab_operator.resources.user_code import SecretSource
 
 COPY_SECRET: Final = "compose-masked-values"
 """The Secret that lists the secret values of a Compose file's copy."""

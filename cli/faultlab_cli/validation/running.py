@@ -97,7 +97,9 @@ def _diagnose_as_written(
             continue
         if document.get("kind") == SCENARIO:
             mistakes = _find_mistakes(document, destination)
-            if request.locustfiles or request.client:  # The rules would miss the code that these options add.
+            if (
+                request.locustfiles or request.clients
+            ):  # The rules would miss the code that these options add.
                 mistakes = [mistake for mistake in mistakes if mistake.cause is not Cause.BROKEN_RULE]
             diagnostics += locate(manifest, mistakes)
         elif "kind" not in document or str(document.get("apiVersion")).startswith("faultlab"):
@@ -110,7 +112,7 @@ def _is_unchanged_from_library(request: RunRequest) -> bool:
 
     The tests check the library's scenarios, so `make demo` need not spend a second on that.
     """
-    is_changed = request.settings or request.locustfiles or request.client or request.secrets
+    is_changed = request.settings or request.locustfiles or request.clients or request.secrets
     file = SCENARIOS.resolve_file(request.file_or_name)
     return not is_changed and file != request.file_or_name and file.parent == SCENARIOS.folder
 

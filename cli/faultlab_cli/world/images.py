@@ -9,6 +9,7 @@ from pydantic import ValidationError
 from rich.console import Console
 from rich.text import Text
 
+from faultlab.masking.manifests import find_user_code
 from faultlab.masking.masker import Masker, can_be_secret, is_secret_name
 from faultlab_cli.bundled.chapters import PUBLISHED_FINDINGS, find_chapter
 from faultlab_cli.bundled.library import SCENARIOS
@@ -87,7 +88,7 @@ def open_resolver() -> Iterator[Resolver]:
 
 
 def prefetch(scenario: Mapping[str, Any], console: Console) -> None:
-    """Fetches or builds a scenario's images, and installs its load's requirements, before it starts.
+    """Fetches or builds a scenario's images, and installs the requirements of its code, before it starts.
 
     Downloads then do not count against the scenario's timeout. Does nothing on systems other than Linux.
     """
@@ -102,7 +103,9 @@ def prefetch(scenario: Mapping[str, Any], console: Console) -> None:
             with show_progress_bar(name, console) as progress:
                 image = resolver.resolve(name, progress, any_version=_is_replaceable(name, scenario))
             warn_of_substitution(image.substitution, console)
-    _install_requirements(scenario, console)
+    for code_spec in find_user_code(scenario):
+        if code_spec.get("requirements"):
+            _install_requirements(code_spec, console)
 
 
 def _is_replaceable(image: str, scenario: Mapping[str, Any]) -> bool:
@@ -116,22 +119,15 @@ def _is_replaceable(image: str, scenario: Mapping[str, Any]) -> bool:
     return False
 
 
-def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None:
-    """Installs the load's requirements into the cache from which its node takes them.
+def _install_requirements(code_spec: Mapping[str, Any], console: Console) -> None:
+    """Installs the requirements of a load or a lock into the cache from which its node takes them.
 
-    Failures are ignored here: the node tries again, and the load reports them.
+    Failures are ignored here: the node tries again, and the pod reports them.
     """
-    match scenario:
-        case {"spec": {"load": {"client": dict(code_spec)} | {"locustfile": dict(code_spec)}}} if (
-            code_spec.get("requirements")
-        ):
-            pass
-        case _:
-            return
     from faultlab.contract.locustfile.variables import REQUIREMENTS_VARIABLE, encode_requirements_request
     from faultlab_cli.world.lab_manifests import INSTALLER
     from faultlab_embedded.images.requirements import install, parse_package_request
-    from faultlab_operator.loads.locustfile import Locustfile
+    from faultlab_operator.resources.user_code import Locustfile
 
     with suppress(ValidationError), open_resolver() as resolver:
         code = Locustfile.model_validate(code_spec)

@@ -347,7 +347,8 @@ NEW_USERS_REFUSED: Final = Doubt(
 
 CLIENT_MISTAKE: Final = Doubt(
     name="clientMistake",
-    condition="A method of your own client returned what it must not, or used a name that does not exist.",
+    condition="A method of your own client or lock returned what it must not, or used a name that does not "
+    "exist. A lock's method also has a mistake if it hangs, or keeps failing before any fault.",
     template="the client has a mistake: {mistake}",
     remedy="repair the method that the verdict names",
     invalidates=True,

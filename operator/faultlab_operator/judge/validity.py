@@ -46,6 +46,9 @@ _ADVICE_FOR_COMPUTING: Final = (
 def find_invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]:
     """Returns the reasons why the run is invalid that apply to any kind of system, in order of occurrence."""
     record = measured.record
+    early_end = record.early_end
+    if early_end is not None and early_end.cause == "clientMistake":
+        return [doubts.CLIENT_MISTAKE.make_reason(mistake=early_end.message)]  # The rest follows from it.
     reasons = _convert_operator_reasons(measured)
     if failed_to_start(record):
         timed_out = timed_out_before_faults(record)
@@ -57,7 +60,6 @@ def find_invalidity_reasons(measured: Measurements, subject: Subject) -> list[Re
     elif not record.history_complete:
         reasons.append(doubts.HISTORY_INCOMPLETE.make_reason())
     refusals: list[Reason] = []
-    early_end = record.early_end
     for fault in record.faults:
         if fault.injected_at is None and early_end is not None and early_end.fault == fault.name:
             refusals.append(Reason(doubts.NOT_INJECTED, early_end.message))

@@ -5,32 +5,10 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
-from faultlab.contract.locustfile.files import LIMITS, MAX_FILES
-from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
-from faultlab_operator.loads.locustfile import (
-    MAX_INLINE_LENGTH,
-    MAX_SECRETS,
-    MAX_VARIABLES,
-    ConfigMapName,
-    Contents,
-    FileName,
-    IndexUrl,
-    Locustfile,
-    RelativePath,
-    Requirement,
-    SecretSource,
-    Value,
-)
-from faultlab_operator.resources.base import Model, Rule
-from faultlab_operator.resources.containers import Image
+from faultlab.contract.own_client import CLIENT_WORKLOADS
+from faultlab_operator.resources.base import Rule
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
-
-
-class ClientConfigMap(Model):
-    """One key of a ConfigMap. Its other keys lie beside the file, as modules and as data."""
-
-    name: ConfigMapName = Field(description="A ConfigMap in this namespace.")
-    key: FileName = Field(default=DEFAULT_FILE, description="The key with the class Client.")
+from faultlab_operator.resources.user_code import MAX_SECRETS, ClientCode, SecretSource
 
 
 def _require_1s_to_10m(field: str) -> Rule:
@@ -42,49 +20,14 @@ def _require_1s_to_10m(field: str) -> Rule:
     )
 
 
-class Client(Model):
+class Client(ClientCode):
     """For a system that speaks client: a Python file with your class `Client`, which has the methods of
     the load's `workload`. `faultlab run --client FILE` fills in the files."""
 
-    inline: str | None = Field(
-        default=None, min_length=1, max_length=MAX_INLINE_LENGTH, description="The file's text."
-    )
-    config_map: ClientConfigMap | None = None
-    files: dict[str, Contents] | None = Field(
-        default=None,
-        max_length=MAX_FILES,
-        description=f"Text files by path, such as modules. With packedFiles: {LIMITS}.",
-    )
-    packed_files: dict[str, Contents] | None = Field(
-        default=None,
-        max_length=MAX_FILES,
-        description="Binary and large files by path, each as `gzip < FILE | base64` prints it.",
-    )
-    path: RelativePath | None = Field(
-        default=None,
-        description=f"The client's path among the files; {DEFAULT_FILE} when left out. Its text is inline, "
-        "or else one of them.",
-    )
-    working_directory: RelativePath | None = Field(
-        default=None, description="The folder among the files in which it runs; their root when left out."
-    )
-    requirements: Annotated[list[Requirement], Field(max_length=64)] | None = Field(
-        default=None,
-        description="The packages that it imports, such as the store's driver. pip installs them before the "
-        "load starts, unless the image has them all.",
-    )
-    env: dict[str, Value] | None = Field(
-        default=None, max_length=MAX_VARIABLES, description="Environment variables, as plain values by name."
-    )
     secrets: Annotated[list[SecretSource], Field(max_length=MAX_SECRETS)] | None = Field(
         default=None,
         description="Environment variables from Secrets, read once when the load starts. They win over env, "
         "and `PIP_INDEX_URL` replaces indexUrl.",
-    )
-    index_url: IndexUrl | None = Field(default=None, description="The package index; PyPI when left out.")
-    image: Image | None = Field(
-        default=None,
-        description="The load pod's image: one that you built FROM the lab's, with your packages.",
     )
     setup_timeout: Duration = Field(
         default=Duration("1m"),
@@ -96,22 +39,10 @@ class Client(Model):
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
-        Rule(
-            "has(self.inline) ? !has(self.configMap) : "
-            "(has(self.configMap) || has(self.files) || has(self.packedFiles))",
-            "a client has one source: use `faultlab run --client FILE`, or write either inline or "
-            "configMap: {name: NAME}, or put it among the files",
-        ),
+        *ClientCode.rules,
         _require_1s_to_10m("setupTimeout"),
         _require_1s_to_10m("finalReadTimeout"),
     )
-
-    def as_locustfile(self) -> Locustfile:
-        """Returns the client as a `Locustfile`, since its files, packages and variables are sent the same
-        way.
-        """
-        path = self.path or (DEFAULT_FILE if self.config_map is None else self.config_map.key)
-        return Locustfile.model_validate(self.wire() | {"path": path})
 
 
 _DEFAULT_MIX: Final = {"read": 50, "write": 50}

@@ -4,7 +4,7 @@ The kubelet never restarts the load, because only the operator knows whether it 
 been stopped. With `workerPods`, this Pod is only the master, and `worker_pods.py` makes the others from it.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
 import msgspec
@@ -29,11 +29,8 @@ from faultlab.contract.load import (
     Waves,
 )
 from faultlab.contract.locustfile.variables import (
-    INDEX_VARIABLE,
     LOGIN_VARIABLES,
-    REQUIREMENTS_VARIABLE,
     SECRET_VARIABLES,
-    encode_requirements_request,
 )
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.ports import LOCUST_PORT, MASTER_PORT
@@ -54,10 +51,16 @@ from faultlab_operator.children.common import (
     mount_config,
 )
 from faultlab_operator.children.scheduling import schedule_pod
+from faultlab_operator.children.user_code import (
+    build_code_data,
+    build_key_volume,
+    build_requirements_env,
+    convert_code,
+    iter_code_mounts,
+)
 from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.loads.client import resolve_weights
-from faultlab_operator.loads.locustfile import DEFAULT_KEY
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.resources.scheduling import NO_SCHEDULING, Scheduling
@@ -69,9 +72,6 @@ COMPONENT: Final = "load"
 LOGIN_FOLDER: Final = "/etc/faultlab/login"
 TLS_FOLDER: Final = "/etc/faultlab/tls"
 CA_FILE: Final = "ca.crt"
-LOCUSTFILE_FOLDER: Final = "/etc/faultlab/locustfile"
-FILES_FOLDER: Final = "/etc/faultlab/files"
-FILES_KEY: Final = "files.json"
 HISTORY_VOLUME_GIB: Final = 8
 TERMINATION_GRACE_S: Final = 5
 PROTOCOLS_WITH_LISTS: Final = ("faultlab", "sharded", "redis", "redis-cluster", "postgres")
@@ -190,28 +190,6 @@ def convert_stop(load: LoadTest) -> Stop | None:
     )
 
 
-def convert_locustfile(load: LoadTest, from_secrets: Collection[str] = ()) -> Locustfile | None:
-    """Converts the user's code in the spec to the load pod's format; None if the spec has none.
-
-    `from_secrets` names the variables that Secrets supply. The spec's values for them are left out.
-    """
-    user_code = load.spec.own_code
-    if user_code is None:
-        return None
-    name = DEFAULT_KEY if user_code.config_map is None else user_code.config_map.key
-    return Locustfile(
-        f"{LOCUSTFILE_FOLDER}/{name}",
-        requirements=tuple(user_code.requirements or ()),
-        index_url=None if INDEX_VARIABLE in from_secrets else user_code.index_url,
-        env={name: value for name, value in (user_code.env or {}).items() if name not in from_secrets},
-        settings=user_code.settings or {},
-        files=f"{FILES_FOLDER}/{FILES_KEY}" if user_code.files or user_code.packed_files else None,
-        place=user_code.path,
-        working_directory=user_code.working_directory,
-        left_behind=user_code.left_behind,
-    )
-
-
 def convert_client(load: LoadTest, code: Locustfile | None) -> OwnClient | None:
     """Converts the spec's client to the load pod's format; None without a client, workload or `code`."""
     spec = load.spec
@@ -243,7 +221,8 @@ def build_load_config(
     `restarts` is the number of the load's earlier pods. `build_load_children` explains the other parameters.
     """
     spec = load.spec
-    code = convert_locustfile(load, secrets.variables if secrets else ())
+    user_code = spec.own_code
+    code = None if user_code is None else convert_code(user_code, secrets.variables if secrets else ())
     return LoadConfig(
         name=load.metadata.name,
         members=members,
@@ -371,13 +350,11 @@ def build_load_children(
         restarts=progress.restarts,
     )
     config = build_config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, settings)
-    files: dict[str, str | None] = {CA_FILE: certificates}
+    if certificates:
+        config["data"][CA_FILE] = certificates
     if (user_code := load.spec.own_code) is not None:
-        files[DEFAULT_KEY] = user_code.inline
-        if user_code.files or user_code.packed_files:
-            files[FILES_KEY] = msgspec.json.encode(user_code.get_files()).decode()
+        config["data"] |= build_code_data(user_code)
         image = user_code.image or image
-    config["data"] |= {key: text for key, text in files.items() if text}
     metadata = build_child_metadata(get_load_pod_name(name), "LoadTest", load.metadata, labels)
     # The operator is outside any mesh, so a sidecar that demands mutual TLS would lock it out. The load keeps
     # its sidecar for the calls that it makes.
@@ -401,25 +378,17 @@ def build_load_children(
 def _iter_optional_volumes(load: LoadTest, secrets: SecretCopy | None, tls: Tls | None) -> Iterator[Mount]:
     """Yields (name, folder, source) of the volumes for a login, a CA and the user's code, where needed."""
     user_code = load.spec.own_code
-
-    def build_config_volume(key: str) -> Object:
-        name = f"{load.metadata.name}-load-config"
-        return {"configMap": {"name": name, "items": [{"key": key, "path": key}]}}
-
+    config_map = f"{load.metadata.name}-load-config"
     if secrets is not None and user_code is None:
         items = [
             {"key": COPY_KEY_PREFIX + variable, "path": key} for key, variable in LOGIN_VARIABLES.items()
         ]
         yield "login", LOGIN_FOLDER, {"secret": {"secretName": secrets.name, "items": items}}
     if tls is not None:
-        yield "tls", TLS_FOLDER, build_config_volume(CA_FILE)
-    if user_code is not None and (user_code.files or user_code.packed_files):
-        yield "files", FILES_FOLDER, build_config_volume(FILES_KEY)
-    if user_code is not None and user_code.config_map:
-        name = _get_code_copy_name(load) if load.spec.worker_pods else user_code.config_map.name
-        yield "locustfile", LOCUSTFILE_FOLDER, {"configMap": {"name": name}}
-    elif user_code is not None and user_code.inline:
-        yield "locustfile", LOCUSTFILE_FOLDER, build_config_volume(DEFAULT_KEY)
+        yield "tls", TLS_FOLDER, build_key_volume(config_map, CA_FILE)
+    if user_code is not None:
+        copy = _get_code_copy_name(load) if load.spec.worker_pods else None
+        yield from iter_code_mounts(user_code, config_map, copy)
 
 
 def _build_pod_spec(
@@ -435,11 +404,9 @@ def _build_pod_spec(
     if load.spec.worker_pods:
         reference = {"name": get_join_secret_name(load), "key": JOIN_KEY}
         env.append({"name": JOIN_KEY, "valueFrom": {"secretKeyRef": reference}})
-    if secrets is not None and load.spec.own_code is not None:
-        env += secrets.to_env()
-    if (code := convert_locustfile(load, secrets.variables if secrets else ())) and code.requirements:
-        request = encode_requirements_request(code.requirements, code.index_url, code.env)
-        env.append({"name": REQUIREMENTS_VARIABLE, "value": request.replace("$", "$$")})
+    if (user_code := load.spec.own_code) is not None:
+        env += secrets.to_env() if secrets else ()
+        env += build_requirements_env(convert_code(user_code, secrets.variables if secrets else ()))
     container = {
         **build_lab_container("load", image, pulls, "faultlab-load"),
         "env": env,

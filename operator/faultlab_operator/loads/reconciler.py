@@ -7,6 +7,7 @@ from typing import Any, Final
 from pydantic import ValidationError
 
 from faultlab.contract.load import FOLLOW_MEMBERS, LoadOffer, LoadProgress, LoadStatus
+from faultlab.contract.own_client import reword_for_field
 from faultlab.contract.run import MemberView
 from faultlab_kube.objects import get_annotations, get_status, has_ended
 from faultlab_operator.children.apply import ChildrenApplier
@@ -14,6 +15,7 @@ from faultlab_operator.children.common import CONFIG_HASH, Object, compute_diges
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid, is_terminating
 from faultlab_operator.children.standing_pod import delete_if_node_lost, delete_if_obsolete, keep_pod
+from faultlab_operator.children.user_code import check_locustfile
 from faultlab_operator.children.validation_messages import describe_validation_error
 from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.pod_problems import find_pod_problem
@@ -22,7 +24,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.errors import Blocked, MemberUnreachable, Refused
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.loads.offers import build_offer, dump_fixed_fields
-from faultlab_operator.loads.own_code import check_locustfile, read_ca_certificates, reword_for_field
+from faultlab_operator.loads.own_code import read_ca_certificates
 from faultlab_operator.loads.pod import SecretCopy, build_code_copy, build_load_children, choose_scheduling
 from faultlab_operator.loads.protocol import choose_protocol, describe_protocol_mismatch, list_endpoints
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus

@@ -9,7 +9,7 @@ from faultlab.contract.own_client import CLIENT_WORKLOADS, WorkloadName
 from faultlab_operator.common.load_pods import list_worker_pod_names
 from faultlab_operator.loads.client import CLIENT_RULES, Client, resolve_weights
 from faultlab_operator.loads.limit import LIMIT_RULES, FindLimit, Limit
-from faultlab_operator.loads.locustfile import LOCUSTFILE_RULES, Locustfile
+from faultlab_operator.loads.locustfile import LOCUSTFILE_RULES
 from faultlab_operator.loads.transactions import TRANSACTION_RULES, Transactions
 from faultlab_operator.resources.base import (
     AGE,
@@ -24,6 +24,7 @@ from faultlab_operator.resources.base import (
 from faultlab_operator.resources.containers import SecretName
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.resources.scheduling import SCHEDULING_FIELDS, Scheduling
+from faultlab_operator.resources.user_code import Locustfile
 from faultlab_operator.systems.reference import SystemReference, list_history_writing_kinds
 
 

@@ -17,17 +17,17 @@ from faultlab.contract.locustfile.variables import INDEX_VARIABLE, LOGIN_VARIABL
 from faultlab_operator.children.common import Object, build_child_metadata, compute_digest
 from faultlab_operator.children.opt_in import read_opted_in
 from faultlab_operator.children.ownership import get_controller_uid
+from faultlab_operator.children.user_code import CannotStart
 from faultlab_operator.errors import Conflict, Refused
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.loads.locustfile import (
+from faultlab_operator.loads.pod import COPY_KEY_PREFIX, SecretCopy, get_join_secret_name
+from faultlab_operator.loads.resource import LoadTest
+from faultlab_operator.resources.user_code import (
     MAX_VARIABLE_NAME_LENGTH,
     MAX_VARIABLES,
     VARIABLE_NAME,
     SecretSource,
 )
-from faultlab_operator.loads.own_code import CannotStart
-from faultlab_operator.loads.pod import COPY_KEY_PREFIX, SecretCopy, get_join_secret_name
-from faultlab_operator.loads.resource import LoadTest
 
 MAX_TOTAL_BYTES: Final = 100 * 1024
 """The limit for all values together. Linux starts no program with a variable of more than 128 KiB."""

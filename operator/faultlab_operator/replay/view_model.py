@@ -11,6 +11,7 @@ from faultlab.contract.facts.common import Machine
 from faultlab.contract.run import CutEdge, MemberView, VerdictDocument, find_leader
 from faultlab.contract.web_ui import REPLICA_FIELDS, Bundle, CheckResult, Edge, Member, Run, System, Tile
 from faultlab.contract.web_ui.drawing import Drawing
+from faultlab.masking.manifests import omit_user_code
 from faultlab_operator.common.edges import MAX_LISTED, group_sources_by_target
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import get_check_state
@@ -135,7 +136,8 @@ def get_drawing(manifest: Mapping[str, Any]) -> Drawing | None:
         settings = resource.model_dump(mode="json", by_alias=True, exclude_none=True)["spec"]
     except ValidationError:
         settings = manifest.get("spec")
-    return msgspec.structs.replace(drawing, settings=settings)
+    # Whoever reaches the page gets these settings, even without the lab's token.
+    return msgspec.structs.replace(drawing, settings=omit_user_code(settings))
 
 
 def get_key_value_protocol(manifest: Mapping[str, Any]) -> str | None:

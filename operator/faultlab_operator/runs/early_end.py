@@ -5,11 +5,11 @@ from typing import Literal
 
 import msgspec
 
-type EarlyEndCause = Literal["aborted", "faultRefused"]
+type EarlyEndCause = Literal["aborted", "faultRefused", "clientMistake"]
 
 
 class EarlyEnd(msgspec.Struct, frozen=True):
-    """The run met one of its `abortWhen` conditions, or one of its faults was refused."""
+    """The run met one of its `abortWhen` conditions, a fault was refused, or a user's lock has a mistake."""
 
     cause: EarlyEndCause
     message: str

@@ -121,6 +121,8 @@ class ObservedLoad:
     status: LoadStatus | None = None
     failed: str = ""
     """Why the load has failed for good. Empty while it may go on."""
+    mistake: str = ""
+    """See `LoadStatus.mistake`."""
     complaint: str = ""
     """Why the load's pod does not start. This may still resolve itself."""
     awaited_images: tuple[str, ...] = ()

@@ -17,9 +17,9 @@ from faultlab_operator.children.common import build_owner_reference
 from faultlab_operator.common.load_pods import list_load_pod_names
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.loads.locustfile import MAX_VALUE_LENGTH, MAX_VARIABLES
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.base import API_VERSION, Model, Resource
+from faultlab_operator.resources.user_code import MAX_VALUE_LENGTH, MAX_VARIABLES
 from faultlab_operator.runs.record import sends_requests
 from faultlab_operator.scenario.hit_by import choose_placeholder, replace_references
 from faultlab_operator.scenario.load_changes import build_load_specs, list_planned_mixes

@@ -134,6 +134,9 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, observed: Observatio
     if observed.load.status is not None:
         for change in observed.load.status.changes:
             progress = progress.add_reason(change.message if change.from_outside else "")
+    # A call that hangs may show only while the clients finish.
+    if (mistake := observed.load.mistake) and progress.early_end is None:
+        progress = replace(progress.add_reason(mistake), early_end=EarlyEnd("clientMistake", mistake))
     context = _Context(name, spec, progress, observed, now)
     if progress.phase in _BEFORE_HEAL and (step := _plan_break_off(context)):
         return step
@@ -217,6 +220,8 @@ def _plan_break_off(context: _Context) -> Step | None:
     spec = context.spec
     progress = context.progress
     observed = context.observed
+    if observed.load.mistake:
+        return context.break_off("")  # `plan` has recorded the reason.
     if _has_timed_out(context):
         return context.break_off(explain_timeout(spec, progress.phase, observed))
     if observed.load.failed:

@@ -628,10 +628,11 @@ class ScenarioFault(Model):
 
 
 class ScenarioEarlyEnd(Model):
-    """The abort or the refused fault that ended the timeline."""
+    """The abort, the refused fault or the mistake that ended the timeline."""
 
-    cause: Literal["aborted", "faultRefused"] = Field(
-        description="aborted: a condition of abortWhen was met. faultRefused: a fault could not be injected."
+    cause: Literal["aborted", "faultRefused", "clientMistake"] = Field(
+        description="aborted: a condition of abortWhen was met. faultRefused: a fault could not be injected. "
+        "clientMistake: your own lock class has a mistake."
     )
     message: Text = Field(description="The entry of `reasons` that says so.")
     fault: str | None = Field(default=None, max_length=253, description="The fault that was refused.")

@@ -24,7 +24,7 @@ def search_copy(command: FindCommand, options: ComposeOptions, *, keep: bool) ->
     with CiReports(None if command.dry_run else command.junit).report_errors("find"):
         # A build can take minutes, so mistakes in the options are reported before it.
         command.check_options()
-        if command.request.only or command.request.client or command.logins:
+        if command.request.only or command.request.clients or command.logins:
             raise CliError("--only, --client and --login do not apply to a Compose file")
         copy = Copy(options, command.target, command.service, command.console, _list_options(command))
         command = replace(

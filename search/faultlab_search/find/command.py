@@ -247,7 +247,7 @@ class FindCommand:
         """Yields the cluster and the subject. A file's embedded world is kept running meanwhile."""
         request = self.request
         target = self.target
-        if not request.locustfiles and request.client is None and (request.include or request.exclude):
+        if not request.locustfiles and not request.clients and (request.include or request.exclude):
             raise CliError(
                 "--include and --exclude choose the files of --locustfile or --client: add one of these"
             )
@@ -255,7 +255,7 @@ class FindCommand:
         is_embedded = contexts.choose_world(world, target.kubeconfig, target.context) is World.embedded
         destination = choose_destination(world, target.kubeconfig, target.context, target.namespace)
         if not is_scenario_argument(self.argument, destination):
-            if target.namespace not in (None, self.argument) or request.only or request.client:
+            if target.namespace not in (None, self.argument) or request.only or request.clients:
                 raise CliError(
                     "-n, --only and --client are for a file with a Scenario, and not for a namespace"
                 )

@@ -19,7 +19,7 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def _manifest(client: str = "client.py", **options):
-    request = RunRequest(Path("scenario.yaml"), client=Path(client), **options)
+    request = RunRequest(Path("scenario.yaml"), clients=(Path(client),), **options)
     return apply_request(request.load()[0], request).document
 
 

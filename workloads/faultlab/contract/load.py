@@ -568,6 +568,8 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """The processes that have joined from worker pods."""
     limit: Limit | None = None
     """What the search for the highest rate has found so far; None unless one has begun."""
+    mistake: str = ""
+    """What is wrong with the user's own lock class, whose clients have therefore stopped."""
 
     @property
     def since_setup_ns(self) -> int:

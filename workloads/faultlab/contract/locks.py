@@ -34,6 +34,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from faultlab.contract.load import Locustfile
 from faultlab.contract.member import MemberStatus
 
 WAIT: Final = "wait"
@@ -103,6 +104,8 @@ class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
     data_dir: str = "/data"
     record: bool = True
     """Whether the clients keep a history."""
+    code: Locustfile | None = None
+    """The file with the user's own class, which then gets the addresses in `url`."""
 
 
 class Holding(msgspec.Struct, frozen=True, rename="camel"):

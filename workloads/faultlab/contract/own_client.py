@@ -14,6 +14,7 @@ a `ClientProblem` under the `f` TROUBLE, a `Miss` of an unsent file under MISS, 
 ASSERTION, and the `FinalReads` under FINAL_READS.
 """
 
+import re
 from collections.abc import Mapping
 from typing import Final, Literal, NamedTuple, TypedDict
 
@@ -21,6 +22,9 @@ import msgspec
 
 SPEAKS: Final = "client"
 DEFAULT_FILE: Final = "client.py"
+LOCK_FIELD: Final = "lockClass"
+"""The field of a LockComparison's backend that has the user's own lock, which is sent like a client."""
+LOCK_CLASS: Final = "Lock"
 LOG_FILE: Final = "load.log"
 MAX_LOG_BYTES: Final = 2 * 1024**2
 """The limit on the log's size. Later lines are dropped."""
@@ -67,6 +71,11 @@ OPTIONAL_METHODS: Final[Mapping[str, tuple[str, ...]]] = {
     "failed": ("error",),
     "cas": ("key", "old", "new"),
 }
+
+
+def reword_for_field(message: str, field: str) -> str:
+    """Replaces "locustfile" in a message by `field`, the spec field that holds the load's code."""
+    return message if field == "locustfile" else re.sub(r"(?<![-\w])locustfile\b|Locust file", field, message)
 
 
 class SetRead(TypedDict):

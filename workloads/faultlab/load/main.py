@@ -105,7 +105,7 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace, secret: byte
             SECRETS.learn_configuration(config.locustfile, host, root, config_file(data_dir))
             mask_output()
     if config.client is not None:
-        own_client.prepare(config.client, Path(config.data_dir))
+        own_client.prepare(config.client.code, Path(config.data_dir))
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
     sys.argv = ["locust", *_build_locust_arguments(config, options, master_host)]
     import_locust("locust.main")  # patches everything, so only after the checks

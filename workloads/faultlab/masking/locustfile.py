@@ -10,6 +10,7 @@ from typing import Final
 
 from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
 from faultlab.contract.locustfile.variables import INDEX_VARIABLE
+from faultlab.contract.own_client import LOCK_FIELD
 from faultlab.masking.credentials import contains_credential, has_credential_name
 from faultlab.masking.masker import PLACEHOLDER, Masker, Syntax
 from faultlab.masking.secret_literals import find_secret_literals
@@ -70,6 +71,8 @@ def describe_placeholders(fields: Sequence[str]) -> str:
         advice = advice.replace("code, files and locust.conf", "code and files").replace(
             "locustfile", "client"
         )
+    if any(f".{LOCK_FIELD}." in field for field in fields):
+        advice = "Give the lock's code and files with --client FILE, and its variables with --set"
     return f"the manifest has {PLACEHOLDER} in place of a secret, in {named}. {advice}"
 
 

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from faultlab.contract.locustfile.files import BadFiles, Files, pack
 from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
+from faultlab.contract.own_client import LOCK_FIELD
 from faultlab.masking.command_passwords import find_in_arguments
 from faultlab.masking.locustfile import (
     LOCUST_SETTINGS,
@@ -45,8 +46,8 @@ _HEADER_OPTION: Final = re.compile(
 )
 """A header among a program's arguments. Some programs take `-H host:port` instead."""
 _LIKE_A_TOKEN: Final = re.compile(r"(?=.*\d)(?=.*[A-Za-z])\S{12,}")
-_USER_CODE_FIELDS: Final = ("locustfile", "client")
-"""A client has the same fields for its files and variables as a Locust file."""
+_USER_CODE_FIELDS: Final = ("locustfile", "client", LOCK_FIELD)
+"""A client or a lock has the same fields for its files and variables as a Locust file."""
 _FILE_FIELDS: Final = ("data", "files")
 _OMITTED_FILE: Final = re.compile(rf"{PLACEHOLDER} \d+ bytes, CRC \d+".encode())
 _PUBLIC_FIELDS: Final = frozenset({"name", "kind", "image", "speaks"})
@@ -62,7 +63,7 @@ class ManifestSecrets:
 
     def __init__(self, document: Any, declared: Collection[str] | None = None) -> None:
         names: set[str] = set()
-        for locustfile in _find_locustfiles(document):
+        for locustfile in find_user_code(document):
             names |= _find_secret_settings(locustfile, declared)
         finder = SecretFinder(names)
         has_no_secrets = _mask_node(finder, document) == document
@@ -73,7 +74,7 @@ class ManifestSecrets:
         """Masks any text that may repeat one of the secrets."""
         self._locustfiles = [
             (locustfile, locustfile if has_no_secrets else _mask_locustfile(self.masker, locustfile))
-            for locustfile in _find_locustfiles(document)
+            for locustfile in find_user_code(document)
         ]
 
     def mask(self, document: Any) -> Any:
@@ -92,7 +93,7 @@ def omit_data_files(spec: Any) -> Any:
     No pattern can tell which of a table's values are passwords. Code and Locust's settings stay.
     """
     spec = copy.deepcopy(spec)
-    for locustfile in _find_locustfiles(spec):
+    for locustfile in find_user_code(spec):
         for path, content in _unpack_files(locustfile).items():
             if not (path.endswith((".py", *CONFIG_FILES)) or _OMITTED_FILE.fullmatch(content)):
                 summary = f"{PLACEHOLDER} {len(content)} bytes, CRC {zlib.crc32(content)}"
@@ -100,6 +101,15 @@ def omit_data_files(spec: Any) -> Any:
                     locustfile["files"][path] = summary
                 else:
                     locustfile["packedFiles"][path] = pack(summary.encode())
+    return spec
+
+
+def omit_user_code(spec: Any) -> Any:
+    """Returns a copy of a spec in which each section with the user's code has only its name."""
+    spec = copy.deepcopy(spec)
+    for section in find_user_code(spec):
+        for field in section.keys() - {"name"}:
+            del section[field]
     return spec
 
 
@@ -116,7 +126,7 @@ def describe_placeholder_problem(spec: Any, *, from_secrets: Collection[str] | N
         return describe_placeholders(
             [field for field in fields if find_variable_for(field) not in from_secrets]
         )
-    has_secrets = any(locustfile.get("secrets") for locustfile in _find_locustfiles(spec))
+    has_secrets = any(locustfile.get("secrets") for locustfile in find_user_code(spec))
     if has_secrets and all(map(find_variable_for, fields)):
         # The Secrets may supply every field. The operator reads them in its dry run, and checks again.
         return ""
@@ -341,8 +351,8 @@ def _walk_fields(node: Any) -> Iterator[tuple[str, Any]]:
             yield from _walk_fields(child)
 
 
-def _find_locustfiles(document: Any) -> list[Mapping[str, Any]]:
-    """Returns the `locustfile` and `client` sections at any depth of the document."""
+def find_user_code(document: Any) -> list[Any]:
+    """Returns the sections with the user's code, at any depth of the document."""
     return [
         value
         for field, value in _walk_fields(document)

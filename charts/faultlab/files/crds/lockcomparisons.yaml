@@ -71,6 +71,123 @@ spec:
                       description: 'A library whose Lock is judged in place of the lab''s own client:
                         redis-py on redis, etcd3 on etcd. It gets its own servers, and tables, pods and
                         expectations use its name.'
+                    lockClass:
+                      description: 'Your own lock: a Python file whose class `Lock` has `acquire` and
+                        `release`. It gets the addresses of
+
+                        the backend''s servers. `faultlab run --client FILE` adds such a backend.'
+                      properties:
+                        inline:
+                          maxLength: 131072
+                          minLength: 1
+                          type: string
+                          description: The file's text.
+                        configMap:
+                          description: One key of a ConfigMap. Its other keys lie beside the file, as
+                            modules and as data.
+                          properties:
+                            name:
+                              description: A ConfigMap in this namespace.
+                              maxLength: 253
+                              type: string
+                              x-kubernetes-validations:
+                              - message: write the name of a ConfigMap in this namespace, such as shop-load
+                                rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                            key:
+                              default: client.py
+                              description: The key with your class.
+                              maxLength: 253
+                              type: string
+                              x-kubernetes-validations:
+                              - message: write a key of the ConfigMap, such as locustfile.py
+                                rule: self.matches('^[A-Za-z0-9_][-A-Za-z0-9_.]*$')
+                          required:
+                          - name
+                          type: object
+                        files:
+                          additionalProperties:
+                            maxLength: 786432
+                            type: string
+                          maxProperties: 1000
+                          type: object
+                          description: 'Text files by path, such as modules. With packedFiles: 1,000 files,
+                            768 KiB packed and 32 MiB unpacked.'
+                        packedFiles:
+                          additionalProperties:
+                            maxLength: 786432
+                            type: string
+                          maxProperties: 1000
+                          type: object
+                          description: Binary and large files by path, each as `gzip < FILE | base64`
+                            prints it.
+                        path:
+                          maxLength: 255
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write a path within the load's folder, such as load/shop.py
+                            rule: self.matches('^[^/\\n][^\\n]*$')
+                          description: The client's path among the files; client.py when left out. Its
+                            text is inline, or else one of them.
+                        workingDirectory:
+                          maxLength: 255
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write a path within the load's folder, such as load/shop.py
+                            rule: self.matches('^[^/\\n][^\\n]*$')
+                          description: The folder among the files in which it runs; their root when left
+                            out.
+                        requirements:
+                          items:
+                            maxLength: 200
+                            type: string
+                            x-kubernetes-validations:
+                            - message: write a package as pip names it, such as faker or faker==37.1.0
+                              rule: self.matches('^[A-Za-z0-9][^@\\n]*$')
+                          maxItems: 64
+                          type: array
+                          description: The packages that it imports, such as the store's driver. pip installs
+                            them before the clients start, unless the image has them all.
+                        env:
+                          additionalProperties:
+                            maxLength: 4096
+                            type: string
+                          maxProperties: 64
+                          type: object
+                          description: Environment variables, as plain values by name.
+                        indexUrl:
+                          maxLength: 512
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write a URL such as https://pypi.example.com/simple
+                            rule: self.matches('^https?://[^ \\n]+$')
+                          description: The package index; PyPI when left out.
+                        image:
+                          maxLength: 512
+                          type: string
+                          x-kubernetes-validations:
+                          - message: 'write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0'
+                            rule: self.matches('^([a-zA-Z0-9.-]+(:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$')
+                          description: 'The pod''s image: one that you built FROM the lab''s, with your
+                            packages.'
+                        name:
+                          description: The lock's name in tables, pods, faults and expectations.
+                          maxLength: 20
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write lowercase letters, digits and '-', such as my-lock
+                            rule: self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'a client has one source: use `faultlab run --client FILE`, or write
+                          either inline or configMap: {name: NAME}, or put it among the files'
+                        rule: 'has(self.inline) ? !has(self.configMap) : (has(self.configMap) || has(self.files)
+                          || has(self.packedFiles))'
+                      - message: 'the names redis, redlock, etcd, raft, redis-py, etcd3, guard, locust
+                          are the lab''s: write another, such as my-lock'
+                        rule: '!(self.name in [''redis'', ''redlock'', ''etcd'', ''raft'', ''redis-py'',
+                          ''etcd3'', ''guard'', ''locust''])'
                     servers:
                       maximum: 9
                       minimum: 1
@@ -120,7 +237,11 @@ spec:
                     rule: self.type == 'redlock' || !has(self.restarts) || self.restarts == 'atOnce'
                   - message: 'client: redis-py needs type: redis, and client: etcd3 needs type: etcd'
                     rule: '!has(self.client) || self.type == (self.client == ''etcd3'' ? ''etcd'' : ''redis'')'
-                maxItems: 6
+                  - message: 'a lockClass is the backend''s client, and decides which servers count: leave
+                      client and restarts out'
+                    rule: '!has(self.lockClass) || !has(self.client) && (!has(self.restarts) || self.restarts
+                      == ''atOnce'')'
+                maxItems: 8
                 minItems: 1
                 type: array
               lease:
@@ -378,30 +499,33 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: 'backends and record cannot be changed: delete this resource and apply it again'
-              rule: 'self.backends.map(b, [b.type, has(b.client) ? b.client : '''', has(b.persistence)
-                ? b.persistence : ''none'', has(b.restarts) ? b.restarts : ''atOnce'']) == oldSelf.backends.map(b,
-                [b.type, has(b.client) ? b.client : '''', has(b.persistence) ? b.persistence : ''none'',
-                has(b.restarts) ? b.restarts : ''atOnce'']) && self.backends.map(b, [has(b.servers) ?
-                b.servers : 0, has(b.members) ? b.members : 0]) == oldSelf.backends.map(b, [has(b.servers)
-                ? b.servers : 0, has(b.members) ? b.members : 0]) && (has(self.record) && !self.record)
-                == (has(oldSelf.record) && !oldSelf.record)'
+              rule: 'self.backends.map(b, [b.type, (has(b.lockClass) ? b.lockClass.name : has(b.client)
+                ? b.client : b.type), has(b.persistence) ? b.persistence : ''none'', has(b.restarts) ?
+                b.restarts : ''atOnce'']) == oldSelf.backends.map(b, [b.type, (has(b.lockClass) ? b.lockClass.name
+                : has(b.client) ? b.client : b.type), has(b.persistence) ? b.persistence : ''none'', has(b.restarts)
+                ? b.restarts : ''atOnce'']) && self.backends.map(b, [has(b.servers) ? b.servers : 0, has(b.members)
+                ? b.members : 0]) == oldSelf.backends.map(b, [has(b.servers) ? b.servers : 0, has(b.members)
+                ? b.members : 0]) && (has(self.record) && !self.record) == (has(oldSelf.record) && !oldSelf.record)'
             - message: 'a comparison that records a history is made once: delete this resource and apply
                 it again, with record: false if you want to edit it later'
               rule: '(has(self.record) && !self.record) || (self.lease == oldSelf.lease && self.clients
                 == oldSelf.clients && self.workPerHold == oldSelf.workPerHold && self.rest == oldSelf.rest
-                && self.holder == oldSelf.holder && (has(self.steps) ? has(oldSelf.steps) && self.steps
-                == oldSelf.steps : !has(oldSelf.steps)) && (has(self.load) ? has(oldSelf.load) && self.load
-                == oldSelf.load : !has(oldSelf.load)) && (has(self.nodeSelector) ? has(oldSelf.nodeSelector)
-                && self.nodeSelector == oldSelf.nodeSelector : !has(oldSelf.nodeSelector)) && (has(self.tolerations)
-                ? has(oldSelf.tolerations) && self.tolerations == oldSelf.tolerations : !has(oldSelf.tolerations))
-                && (has(self.affinity) ? has(oldSelf.affinity) && self.affinity == oldSelf.affinity :
-                !has(oldSelf.affinity)) && (has(self.topologySpreadConstraints) ? has(oldSelf.topologySpreadConstraints)
-                && self.topologySpreadConstraints == oldSelf.topologySpreadConstraints : !has(oldSelf.topologySpreadConstraints))
-                && (has(self.resources) ? has(oldSelf.resources) && self.resources == oldSelf.resources
-                : !has(oldSelf.resources)))'
-            - message: 'a backend is there twice: write each type once for each client'
-              rule: self.backends.all(b, self.backends.filter(o, o.type == b.type && has(o.client) ==
-                has(b.client)).size() == 1)
+                && self.holder == oldSelf.holder && self.backends.filter(b, has(b.lockClass)).map(b, b.lockClass)
+                == oldSelf.backends.filter(b, has(b.lockClass)).map(b, b.lockClass) && (has(self.steps)
+                ? has(oldSelf.steps) && self.steps == oldSelf.steps : !has(oldSelf.steps)) && (has(self.load)
+                ? has(oldSelf.load) && self.load == oldSelf.load : !has(oldSelf.load)) && (has(self.nodeSelector)
+                ? has(oldSelf.nodeSelector) && self.nodeSelector == oldSelf.nodeSelector : !has(oldSelf.nodeSelector))
+                && (has(self.tolerations) ? has(oldSelf.tolerations) && self.tolerations == oldSelf.tolerations
+                : !has(oldSelf.tolerations)) && (has(self.affinity) ? has(oldSelf.affinity) && self.affinity
+                == oldSelf.affinity : !has(oldSelf.affinity)) && (has(self.topologySpreadConstraints)
+                ? has(oldSelf.topologySpreadConstraints) && self.topologySpreadConstraints == oldSelf.topologySpreadConstraints
+                : !has(oldSelf.topologySpreadConstraints)) && (has(self.resources) ? has(oldSelf.resources)
+                && self.resources == oldSelf.resources : !has(oldSelf.resources)))'
+            - message: 'a backend is there twice: write each type once for each client, and give each
+                lockClass a name of its own'
+              rule: 'self.backends.all(b, self.backends.exists_one(o, (has(o.lockClass) ? o.lockClass.name
+                : has(o.client) ? o.client : o.type) == (has(b.lockClass) ? b.lockClass.name : has(b.client)
+                ? b.client : b.type)))'
             - message: lease must be at least 2s, which is the least that etcd grants, and at most 5m
               rule: '!self.lease.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || (duration(self.lease)
                 >= duration(''2s'') && duration(self.lease) <= duration(''5m''))'
@@ -552,8 +676,8 @@ spec:
                       description: Of these, how many a register that compares tokens refused.
                       format: int64
                     type:
-                      description: The backend's client if it names one, else its type.
-                      maxLength: 16
+                      description: The name of the backend's class or client, or else its type.
+                      maxLength: 20
                       type: string
                     beforeRestart:
                       description: The part of the counters that dates from before the guard's last start.
@@ -597,7 +721,7 @@ spec:
                   required:
                   - type
                   type: object
-                maxItems: 6
+                maxItems: 8
                 type: array
               readyMembers:
                 maxLength: 16
@@ -610,7 +734,7 @@ spec:
                 items:
                   maxLength: 63
                   type: string
-                maxItems: 12
+                maxItems: 16
                 type: array
               etcdVolumes:
                 additionalProperties:
@@ -621,42 +745,42 @@ spec:
                   type: array
                 default: {}
                 description: The uids of the volume claims of etcd's members, by backend.
-                maxProperties: 2
+                maxProperties: 8
                 type: object
               guardStartedAt:
                 maxLength: 40
                 type: string
                 description: When the guard last started; RFC 3339.
               overlaps:
-                maxLength: 192
+                maxLength: 320
                 type: string
                 description: By backend, for `kubectl get`.
               staleWrites:
-                maxLength: 192
+                maxLength: 320
                 type: string
                 description: Late writes that a register without fencing accepted, by backend.
               staleAccepted:
-                maxLength: 192
+                maxLength: 320
                 type: string
                 description: Late writes that even a register with fencing accepted, by backend.
               staleRefused:
-                maxLength: 192
+                maxLength: 320
                 type: string
                 description: Late writes that a register with fencing refused, by backend.
               holds:
-                maxLength: 192
+                maxLength: 320
                 type: string
                 description: By backend.
               acquireP50:
-                maxLength: 192
+                maxLength: 320
                 type: string
                 description: In ms, by backend.
               acquireP99:
-                maxLength: 192
+                maxLength: 320
                 type: string
                 description: In ms, by backend.
               available:
-                maxLength: 192
+                maxLength: 320
                 type: string
                 description: The percentage of the time in which the lock was available, by backend.
             type: object
@@ -667,6 +791,10 @@ spec:
         - rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
           message: 'a system''s name is also its Service''s name: write lowercase letters, digits and
             ''-'', beginning with a letter, such as demo or demo-2'
+        - rule: '!has(self.spec) || self.spec.backends.all(b, !has(b.lockClass) || size(self.metadata.name)
+            + size(b.lockClass.name) < 52)'
+          message: 'metadata.name and a lockClass''s name are too long for pod names to be derived from
+            them: write at most 51 characters together'
     subresources:
       status: {}
     additionalPrinterColumns:

@@ -367,7 +367,7 @@ spec:
                               rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           key:
                             default: client.py
-                            description: The key with the class Client.
+                            description: The key with your class.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -418,7 +418,7 @@ spec:
                         maxItems: 64
                         type: array
                         description: The packages that it imports, such as the store's driver. pip installs
-                          them before the load starts, unless the image has them all.
+                          them before the clients start, unless the image has them all.
                       env:
                         additionalProperties:
                           maxLength: 4096
@@ -426,6 +426,21 @@ spec:
                         maxProperties: 64
                         type: object
                         description: Environment variables, as plain values by name.
+                      indexUrl:
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: write a URL such as https://pypi.example.com/simple
+                          rule: self.matches('^https?://[^ \\n]+$')
+                        description: The package index; PyPI when left out.
+                      image:
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0'
+                          rule: self.matches('^([a-zA-Z0-9.-]+(:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$')
+                        description: 'The pod''s image: one that you built FROM the lab''s, with your
+                          packages.'
                       secrets:
                         items:
                           description: A Secret whose keys become variables, or one of its keys.
@@ -463,21 +478,6 @@ spec:
                         type: array
                         description: Environment variables from Secrets, read once when the load starts.
                           They win over env, and `PIP_INDEX_URL` replaces indexUrl.
-                      indexUrl:
-                        maxLength: 512
-                        type: string
-                        x-kubernetes-validations:
-                        - message: write a URL such as https://pypi.example.com/simple
-                          rule: self.matches('^https?://[^ \\n]+$')
-                        description: The package index; PyPI when left out.
-                      image:
-                        maxLength: 512
-                        type: string
-                        x-kubernetes-validations:
-                        - message: 'write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0'
-                          rule: self.matches('^([a-zA-Z0-9.-]+(:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$')
-                        description: 'The load pod''s image: one that you built FROM the lab''s, with
-                          your packages.'
                       setupTimeout:
                         default: 1m
                         description: How long `setup` and a first write and read are repeated before the
@@ -3053,10 +3053,11 @@ spec:
                 properties:
                   cause:
                     description: 'aborted: a condition of abortWhen was met. faultRefused: a fault could
-                      not be injected.'
+                      not be injected. clientMistake: your own lock class has a mistake.'
                     enum:
                     - aborted
                     - faultRefused
+                    - clientMistake
                     type: string
                   message:
                     description: The entry of `reasons` that says so.

@@ -83,7 +83,10 @@ class HistoryWriters:
         last_statuses = [status for pod in lost if (status := statuses.pop(pod))]
         status = merge_statuses(statuses, last_statuses)
         fatal = [pod for pod in lost if not (statuses and self._histories[pod].journal.exists())]
-        return ObservedLoad(exists=True, status=status, failed=f"{', '.join(fatal)} ended" if fatal else "")
+        failed = f"{', '.join(fatal)} ended" if fatal else ""
+        mistakes = [writer.mistake for writer in (*statuses.values(), *last_statuses) if writer]
+        mistake = next(filter(None, mistakes), "")
+        return ObservedLoad(exists=True, status=status, failed=failed, mistake=mistake)
 
     def _follow(self, pod: str, manifest: Mapping[str, Any]) -> None:
         """Polls the running pod's status at its current address, and collects its history."""

@@ -7,8 +7,8 @@ from faultlab_operator.judge.check_registry import SYSTEM_MEASURES, get_check_na
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.steady.catalog import AUDIT, CHANGE, PERIODS, RECOVERED, STEADY_CHECKS
-from faultlab_operator.loads.locustfile import MAX_VARIABLES
 from faultlab_operator.loads.protocol import uses_store_as_service
+from faultlab_operator.resources.user_code import MAX_VARIABLES
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.steady.timeouts import find_timeout_errors

@@ -31,10 +31,17 @@ from faultlab_operator.children.members import (
     build_stateful_set,
 )
 from faultlab_operator.children.scheduling import schedule_pod
+from faultlab_operator.children.user_code import (
+    build_code_data,
+    build_requirements_env,
+    convert_code,
+    iter_code_mounts,
+)
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.containers import ResourceOverrides, Resources
 from faultlab_operator.resources.scheduling import NO_SCHEDULING, Scheduling
+from faultlab_operator.resources.user_code import Locustfile
 from faultlab_operator.systems.locks.members import (
     CLIENTS,
     DASHBOARD,
@@ -107,15 +114,20 @@ def build_client_children(
     children: list[tuple[Object, Object]] = []
     dashboard = f"{get_host(comparison, get_dashboard_pod_name(comparison.metadata.name))}:{PEER_PORT}"
     for backend in comparison.spec.backends:
+        code = backend.lock_class.as_locustfile() if backend.lock_class else None
         for role, pod in get_locker_names(comparison.metadata.name, backend).items():
             labels = build_labels(comparison, role)
             kind = comparison.kind_name
             metadata = comparison.metadata
             config = _build_lockers_config(comparison, backend, role, pod)
-            spec = _build_locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard, load.resources)
+            spec = _build_locker_pod(
+                image, pulls, f"{pod}-config", config.clients, dashboard, load.resources, code
+            )
             spec = schedule_pod(spec, load, build_selector_labels(APP, role, metadata.name))
             spec["restartPolicy"] = "Always" if comparison.is_standing else "Never"
             config_map = build_config_map(f"{pod}-config", kind, metadata, labels, config)
+            if code is not None:
+                config_map["data"] |= build_code_data(code)
             pod_metadata = build_child_metadata(pod, kind, metadata, labels)
             manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": pod_metadata, "spec": spec}
             children.append((config_map, manifest))
@@ -150,6 +162,7 @@ def _build_lockers_config(comparison: LockComparison, backend: Backend, role: st
         after_ms=round(spec.holder.after.ms) if is_holder else 0,
         extend=spec.holder.extend if is_holder else True,
         record=spec.record is not False,
+        code=convert_code(backend.lock_class.as_locustfile()) if backend.lock_class else None,
     )
 
 
@@ -211,7 +224,10 @@ def _build_servers(comparison: LockComparison, backend: Backend) -> Object:
             "apiVersion": API_VERSION,
             "kind": "RaftCluster",
             "metadata": build_child_metadata(
-                f"{metadata.name}-raft", comparison.kind_name, metadata, build_labels(comparison, "raft")
+                f"{metadata.name}-{backend.name}",
+                comparison.kind_name,
+                metadata,
+                build_labels(comparison, backend.name),
             ),
             "spec": {"replicas": backend.count, **comparison.spec.dump_scheduling()},
         }
@@ -305,15 +321,29 @@ def _build_locker_pod(
     clients: int,
     dashboard: str,
     resources: ResourceOverrides | None,
+    code: Locustfile | None,
 ) -> Object:
-    """Returns the spec of a pod that runs lock clients, from the ConfigMap named `config`."""
+    """Returns the spec of a pod that runs lock clients, from the ConfigMap named `config`.
+
+    `code` has the user's class, if the lock is one.
+    """
+    mounts = [mount_config(config)]
+    scratch: dict[str, Object] = {"tmp": {}}
+    memory_mib = 256 + 2 * clients
+    if code is not None:
+        image = code.image or image
+        mounts += iter_code_mounts(code, config)
+        scratch["data"] = {}
+        memory_mib += 256  # for pip, and for the packages that it installs
     container = {
         **build_lab_container(CLIENTS, image, pulls, "faultlab-node", "lock-clients"),
         "args": ["--dashboard", dashboard],
         "ports": build_ports(admin=ADMIN_PORT, web=LOCUST_PORT),
         "resources": build_container_resources(
-            resources, requests={"cpu": "50m", "memory": "64Mi"}, limits={"memory": f"{256 + 2 * clients}Mi"}
+            resources, requests={"cpu": "50m", "memory": "64Mi"}, limits={"memory": f"{memory_mib}Mi"}
         ),
         "readinessProbe": build_http_probe("/readyz", "admin", period_s=1, failures=2),
     }
-    return build_pod_spec(container, [mount_config(config)], 5, {"tmp": {}})
+    if code is not None:
+        container["env"] = build_requirements_env(convert_code(code))
+    return build_pod_spec(container, mounts, 5, scratch)

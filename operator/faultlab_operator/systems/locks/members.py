@@ -60,7 +60,10 @@ def build_placements(name: str, backends: list[Backend]) -> dict[str, Place]:
 def get_host(comparison: LockComparison, pod: str) -> str:
     """Returns the DNS name of the pod of a server, the guard or the dashboard."""
     metadata = comparison.metadata
-    service = f"{metadata.name}-raft" if pod.startswith(f"{metadata.name}-raft-") else metadata.name
+    service = metadata.name
+    for backend in comparison.spec.backends:
+        if backend.type == "raft" and pod in list_server_names(metadata.name, backend):
+            service = f"{metadata.name}-{backend.name}"  # A RaftCluster has a Service of its own.
     return f"{pod}.{service}.{metadata.namespace}.svc"
 
 

@@ -3,6 +3,7 @@
 import asyncio
 from typing import Final
 
+from faultlab.contract.own_client import LOCK_FIELD, reword_for_field
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab_kube.objects import get_status, has_ended
 from faultlab_operator.children.apply import follow_pods
@@ -16,8 +17,10 @@ from faultlab_operator.children.reconciler import (
     block_on_refusal,
 )
 from faultlab_operator.children.roller import roll_out
+from faultlab_operator.children.scheduling import INVALID_POD
 from faultlab_operator.children.standing_pod import delete_if_node_lost, delete_if_obsolete, keep_pod
 from faultlab_operator.children.status_types import ConditionValue
+from faultlab_operator.children.user_code import CannotStart, check_locustfile
 from faultlab_operator.common.handshake import is_answering
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_operator.core import Key, cache
@@ -140,6 +143,8 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
         lockers = _list_lockers(comparison)
         servers_ready = all(is_pod_ready(pod) for name, pod in pods.items() if name not in lockers)
         started = comparison.status.started_clients
+        if servers_ready and any(pods[name] is None for name in lockers if name not in started):
+            await self._check_classes(comparison)
         for config_map, manifest in clients:
             name = manifest["metadata"]["name"]
             pod = pods[name]
@@ -152,6 +157,18 @@ class LockComparisonReconciler(BaseReconciler[LockComparison]):
                 await keep_pod(self._services, manifest, config_hash, is_standing=comparison.is_standing)
             elif await delete_if_obsolete(self._services, pod, config_hash):
                 pods[name] = None
+
+    async def _check_classes(self, comparison: LockComparison) -> None:
+        """Raises Blocked if the files of a user's lock are invalid, or their ConfigMap is missing."""
+        for backend in comparison.spec.backends:
+            if backend.lock_class is None:
+                continue
+            try:
+                code = backend.lock_class.as_locustfile()
+                await check_locustfile(self._services.kube, comparison.metadata.namespace, code)
+            except CannotStart as error:
+                problem = reword_for_field(str(error), LOCK_FIELD)
+                raise Blocked(INVALID_POD, f"{backend.name}: {problem}") from error
 
     async def _leave_lost_nodes(self, key: Key, comparison: LockComparison) -> None:
         """Deletes the silent clients and dashboard of nodes that are not Ready, so that they start elsewhere.

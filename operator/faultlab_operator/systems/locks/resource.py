@@ -5,6 +5,7 @@ from typing import Annotated, Any, ClassVar, Final, Literal
 from pydantic import Field
 
 from faultlab_operator.resources.base import (
+    SYSTEM_NAME,
     Column,
     Model,
     RecordingResource,
@@ -13,22 +14,33 @@ from faultlab_operator.resources.base import (
     Time,
     build_system_name_rules,
     build_unchanged_expression,
+    pattern_field,
 )
 from faultlab_operator.resources.duration import Duration, get_cel_pattern
 from faultlab_operator.resources.scheduling import SCHEDULING_FIELDS, Scheduling
 from faultlab_operator.resources.system import SYSTEM_COLUMNS, SystemStatus
+from faultlab_operator.resources.user_code import ClientCode
 
 BackendType = Literal["redis", "redlock", "etcd", "raft"]
 DEFAULT_SERVER_COUNTS: Final[dict[str, int]] = {"redis": 1, "redlock": 5, "etcd": 3, "raft": 3}
 """The number of servers of each type of backend, unless the spec gives one."""
 
+MAX_BACKENDS: Final = 8
+MAX_NAME_LENGTH: Final = 20
+TAKEN_NAMES: Final = (*DEFAULT_SERVER_COUNTS, "redis-py", "etcd3", "guard", "locust")
+"""The names of the lab's own locks, and of a comparison's other pods."""
+_MAX_STATEFUL_SET_NAME: Final = 52
+
+_NAME: Final = "(has(X.lockClass) ? X.lockClass.name : has(X.client) ? X.client : X.type)"
+"""`Backend.name` of the backend X, in CEL."""
 _BACKEND_SETTINGS: Final = (
-    "backends.map(b, [b.type, has(b.client) ? b.client : '', "
+    f"backends.map(b, [b.type, {_NAME.replace('X', 'b')}, "
     "has(b.persistence) ? b.persistence : 'none', has(b.restarts) ? b.restarts : 'atOnce'])",
     "backends.map(b, [has(b.servers) ? b.servers : 0, has(b.members) ? b.members : 0])",
 )
 """The backends in CEL with their defaults filled in, so that to write or omit a default is no change."""
 _CLIENT_SETTINGS: Final = ("lease", "clients", "workPerHold", "rest", "holder")
+_LOCK_CLASSES: Final = "backends.filter(b, has(b.lockClass)).map(b, b.lockClass)"
 
 
 def _omit_default(schema: dict[str, Any]) -> None:
@@ -45,6 +57,26 @@ def _require_unchanged(*paths: str) -> str:
     return " && ".join(f"self.{path} == oldSelf.{path}" for path in paths)
 
 
+class LockClass(ClientCode):
+    """Your own lock: a Python file whose class `Lock` has `acquire` and `release`. It gets the addresses of
+    the backend's servers. `faultlab run --client FILE` adds such a backend."""
+
+    name: Annotated[
+        str,
+        pattern_field(
+            SYSTEM_NAME, "write lowercase letters, digits and '-', such as my-lock", MAX_NAME_LENGTH
+        ),
+    ] = Field(description="The lock's name in tables, pods, faults and expectations.")
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        *ClientCode.rules,
+        Rule(
+            f"!(self.name in {list(TAKEN_NAMES)})",
+            f"the names {', '.join(TAKEN_NAMES)} are the lab's: write another, such as my-lock",
+        ),
+    )
+
+
 class Backend(Model):
     """One way to have a lock."""
 
@@ -57,6 +89,7 @@ class Backend(Model):
         description="A library whose Lock is judged in place of the lab's own client: redis-py on redis, "
         "etcd3 on etcd. It gets its own servers, and tables, pods and expectations use its name.",
     )
+    lock_class: LockClass | None = None
     servers: int | None = Field(
         default=None, ge=1, le=9, description="For redlock: the number of servers; 5 by default."
     )
@@ -102,12 +135,17 @@ class Backend(Model):
             "!has(self.client) || self.type == (self.client == 'etcd3' ? 'etcd' : 'redis')",
             "client: redis-py needs type: redis, and client: etcd3 needs type: etcd",
         ),
+        Rule(
+            "!has(self.lockClass) || !has(self.client) && (!has(self.restarts) || self.restarts == 'atOnce')",
+            "a lockClass is the backend's client, and decides which servers count: leave client and "
+            "restarts out",
+        ),
     )
 
     @property
     def name(self) -> str:
-        """The lock's name in the comparison: its `client` if it has one, else its `type`."""
-        return self.client or self.type
+        """The lock's name in the comparison: that of its class, or its `client`, or else its `type`."""
+        return self.lock_class.name if self.lock_class else self.client or self.type
 
     @property
     def count(self) -> int:
@@ -147,7 +185,7 @@ class Steps(Model):
 class LockComparisonSpec(Scheduling):
     """The same clients on every backend. The scheduling fields are the servers'."""
 
-    backends: Annotated[list[Backend], Field(min_length=1, max_length=6)] = Field(
+    backends: Annotated[list[Backend], Field(min_length=1, max_length=MAX_BACKENDS)] = Field(
         default_factory=lambda: [
             Backend(type="redis"),
             Backend(type="redlock"),
@@ -194,15 +232,17 @@ class LockComparisonSpec(Scheduling):
             "backends and record cannot be changed: delete this resource and apply it again",
         ),
         Rule(
-            f"(has(self.record) && !self.record) || ({_require_unchanged(*_CLIENT_SETTINGS)} && "
+            "(has(self.record) && !self.record) || "
+            f"({_require_unchanged(*_CLIENT_SETTINGS, _LOCK_CLASSES)} && "
             f"{build_unchanged_expression(('steps', 'load', *SCHEDULING_FIELDS))})",
             "a comparison that records a history is made once: delete this resource and apply it again, "
             "with record: false if you want to edit it later",
         ),
         Rule(
-            "self.backends.all(b, self.backends.filter(o, o.type == b.type && "
-            "has(o.client) == has(b.client)).size() == 1)",
-            "a backend is there twice: write each type once for each client",
+            f"self.backends.all(b, self.backends.exists_one(o, {_NAME.replace('X', 'o')} == "
+            f"{_NAME.replace('X', 'b')}))",
+            "a backend is there twice: write each type once for each client, and give each lockClass a name "
+            "of its own",
         ),
         Rule(
             f"!self.lease.matches('{get_cel_pattern()}') || (duration(self.lease) >= duration('2s') && "
@@ -243,7 +283,9 @@ class Counts(Model):
 class BackendStatus(Counts):
     """What was seen of one lock."""
 
-    type: str = Field(max_length=16, description="The backend's client if it names one, else its type.")
+    type: str = Field(
+        max_length=MAX_NAME_LENGTH, description="The name of the backend's class or client, or else its type."
+    )
     before_restart: Counts | None = Field(
         default=None, description="The part of the counters that dates from before the guard's last start."
     )
@@ -263,7 +305,7 @@ class BackendStatus(Counts):
     )
 
 
-ByBackend = Annotated[str, Field(max_length=192)]
+ByBackend = Annotated[str, Field(max_length=320)]
 """A value for each backend in one string, `redis 9, etcd 7`, because a printer column cannot show a list."""
 
 
@@ -271,19 +313,19 @@ class LockComparisonStatus(SystemStatus):
     """The locks side by side."""
 
     backends: list[BackendStatus] = Field(
-        default_factory=list, max_length=6, description="What was seen of each lock."
+        default_factory=list, max_length=MAX_BACKENDS, description="What was seen of each lock."
     )
     ready_members: str | None = Field(
         default=None, max_length=16, description="Ready members out of all, as `kubectl get` shows it."
     )
     started_clients: list[StatusName] = Field(
         default_factory=list,
-        max_length=12,
+        max_length=2 * MAX_BACKENDS,
         description="The client pods that have been created. Those that record a history are created once.",
     )
     etcd_volumes: dict[str, Annotated[list[StatusName], Field(max_length=9)]] = Field(
         default_factory=dict,
-        max_length=2,
+        max_length=MAX_BACKENDS,
         description="The uids of the volume claims of etcd's members, by backend.",
     )
     guard_started_at: Time | None = Field(default=None, description="When the guard last started; RFC 3339.")
@@ -325,7 +367,15 @@ class LockComparison(RecordingResource):
         Column("Message", '.status.conditions[?(@.type=="Ready")].message', wide=True),
         *SYSTEM_COLUMNS,
     )
-    root_rules: ClassVar[tuple[Rule, ...]] = (*build_system_name_rules(40),)
+    root_rules: ClassVar[tuple[Rule, ...]] = (
+        *build_system_name_rules(40),
+        Rule(
+            "!has(self.spec) || self.spec.backends.all(b, !has(b.lockClass) || "
+            f"size(self.metadata.name) + size(b.lockClass.name) < {_MAX_STATEFUL_SET_NAME})",
+            "metadata.name and a lockClass's name are too long for pod names to be derived from them: "
+            f"write at most {_MAX_STATEFUL_SET_NAME - 1} characters together",
+        ),
+    )
 
     spec: LockComparisonSpec = Field(default_factory=LockComparisonSpec)
     status: LockComparisonStatus = Field(default_factory=LockComparisonStatus)

@@ -23,11 +23,14 @@ async def fetch_server_programs(
     services: Services, namespace: str, comparison: str, backends: list[Backend]
 ) -> set[str]:
     """Returns entries such as `redis 7.2.11`, for the servers that answer."""
-    raft = services.members.get_views(Key("RaftCluster", namespace, f"{comparison}-raft"))
     servers: dict[str, Backend] = {}
+    raft_programs: set[str] = set()
     for backend in backends:
         servers |= dict.fromkeys(list_server_names(comparison, backend), backend)
-    raft_programs = {view.status.software for name, view in raft.items() if view.status and name in servers}
+        views = services.members.get_views(Key("RaftCluster", namespace, f"{comparison}-{backend.name}"))
+        raft_programs |= {
+            view.status.software for name, view in views.items() if view.status and name in servers
+        }
     other_programs = await asyncio.gather(
         *(
             _fetch_program(services, namespace, name, backend)

@@ -19,7 +19,7 @@ from faultlab.contract.locustfile.left_behind import (
 )
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.locustfile import with_locustfile
-from faultlab_operator.loads.locustfile import Locustfile
+from faultlab_operator.resources.user_code import Locustfile
 
 from tests.support.sentences import assert_mentions
 

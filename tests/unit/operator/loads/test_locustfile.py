@@ -12,8 +12,9 @@ from aiohttp.test_utils import TestServer
 from faultlab.contract.load import LoadConfig
 from faultlab.load.main import find_config_problem
 from faultlab.load.service.settings import build_host, list_members
+from faultlab_operator.children.user_code import CannotStart
 from faultlab_operator.errors import MemberUnreachable
-from faultlab_operator.loads.own_code import CannotStart, read_ca_certificates
+from faultlab_operator.loads.own_code import read_ca_certificates
 from faultlab_operator.loads.pod import build_load_children
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.members.loads import LoadsHub

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from faultlab.contract.load import LoadConfig, OwnClient
+from faultlab.contract.load import LoadConfig, Locustfile
 from faultlab.contract.locustfile.files import BadFiles
 from faultlab.contract.locustfile.left_behind import read_left_behind
 from faultlab.contract.own_client import CLIENT_WORKLOADS, SPEAKS
@@ -45,13 +45,12 @@ def find_config_problem(config: LoadConfig) -> str | None:
     return None
 
 
-def prepare(client: OwnClient, data_dir: Path) -> None:
-    """Lays out the client's files, installs its missing packages, changes into its folder, and masks all
-    output. Raises `LocustfileError` if the client is unusable.
+def prepare(code: Locustfile, data_dir: Path, field: str = "client") -> None:
+    """Lays out a client's or a lock's files, installs its missing packages, changes into its folder, and
+    masks all output. Raises `LocustfileError`, which names the manifest's `field`, if the code is unusable.
     """
-    code = client.code
     if problem := find_placeholder_problem(code):
-        raise LocustfileError(problem.replace("locustfile", "client"))
+        raise LocustfileError(problem.replace("locustfile", field))
     try:
         # Only the client's process gets the packages, so they cannot replace the load's own.
         own_file.prepare(replace(code, requirements=()), data_dir)
@@ -63,4 +62,4 @@ def prepare(client: OwnClient, data_dir: Path) -> None:
         from faultlab.load.service.packages import install_missing  # Slow to import.
 
         os.environ.update({name: value for name, value in code.env.items() if name.startswith("PIP_")})
-        PACKAGES[:] = install_missing(code.requirements, code.index_url, data_dir / "packages", "client")
+        PACKAGES[:] = install_missing(code.requirements, code.index_url, data_dir / "packages", field)

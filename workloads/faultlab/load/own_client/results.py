@@ -36,7 +36,7 @@ def validate_result(method: str, arguments: list[Any], result: Any) -> Any:
     return None if convert is None else convert(result, *arguments)
 
 
-def _build_result_error(method: str, expected: str, found: Any) -> ClientContractError:
+def build_result_error(method: str, expected: str, found: Any) -> ClientContractError:
     """Returns the error that says what a client's method must return, and what it returned."""
     kind = "" if found is None else f"the {type(found).__name__} "
     return ClientContractError(
@@ -65,14 +65,14 @@ def _check_acknowledgement(method: str, result: Any) -> None:
 def _require_integer(method: str, expected: str, value: Any) -> int:
     """Returns the value as an int. Raises ClientContractError for a bool, a non-integer or over 63 bits."""
     if isinstance(value, bool) or not hasattr(value, "__index__") or abs(value) >= 2**63:
-        raise _build_result_error(method, expected, value)
+        raise build_result_error(method, expected, value)
     return int(operator.index(value))
 
 
 def _require_iterable(method: str, expected: str, result: Any) -> Iterable[Any]:
     """Returns the result if it is iterable and no text or mapping. Raises ClientContractError otherwise."""
     if isinstance(result, str | bytes | Mapping) or not isinstance(result, Iterable):
-        raise _build_result_error(method, expected, result)
+        raise build_result_error(method, expected, result)
     items: Iterable[Any] = result
     return items
 
@@ -81,7 +81,7 @@ def _require_fields(method: str, expected: str, item: Any, count: int) -> list[A
     """Returns the item's fields as a list. Raises ClientContractError unless there are exactly `count`."""
     fields = list(islice(_require_iterable(method, expected, item), count + 1))
     if len(fields) != count:
-        raise _build_result_error(method, expected, item)
+        raise build_result_error(method, expected, item)
     return fields
 
 
@@ -106,7 +106,7 @@ def _make_optional_int_converter(method: str) -> Callable[..., int | None]:
 def _convert_cas(result: Any, *_: Any) -> bool:
     """Returns the result of `cas` as a bool. Raises ClientContractError unless it is a bool, 0 or 1."""
     if not isinstance(result, int) or result not in (0, 1):
-        raise _build_result_error("cas", "True or False", result)
+        raise build_result_error("cas", "True or False", result)
     return bool(result)
 
 
@@ -115,7 +115,7 @@ def _convert_send(result: Any, *_: Any) -> int:
     expected = "the message's offset, an int of at least 0"
     offset = _require_integer("send", expected, result)
     if offset < 0:
-        raise _build_result_error("send", expected, result)
+        raise build_result_error("send", expected, result)
     return offset
 
 
@@ -141,7 +141,7 @@ def _convert_txn(result: Any, steps: list[list[Any]]) -> list[list[Any]]:
     ]
     for requested, step in zip(steps, done, strict=True):
         if step[:2] != requested[:2] or (requested[0] == "append" and step[2] != requested[2]):
-            raise _build_result_error("txn", expected, step)
+            raise build_result_error("txn", expected, step)
         if requested[0] == "r":
             values = () if step[2] is None else _require_iterable("txn", expected, step[2])
             step[2] = [_require_integer("txn", expected, value) for value in values]
@@ -153,7 +153,7 @@ def _convert_txn(result: Any, steps: list[list[Any]]) -> list[list[Any]]:
 def _convert_leader(result: Any) -> str | None:
     """Returns the name or address that `leader` returned, cut to length, or None if it is empty."""
     if result is not None and not isinstance(result, str):
-        raise _build_result_error("leader", "a pod's name, an address or None", result)
+        raise build_result_error("leader", "a pod's name, an address or None", result)
     return result[:MAX_TEXT_LENGTH] if result else None
 
 

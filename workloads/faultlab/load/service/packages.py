@@ -44,7 +44,9 @@ def install_missing(
     missing = _find_missing(requirements, [*preinstalled, *sys.path], field)
     if not missing:
         return preinstalled
-    if problem := _install(requirements, index_url, folder):
+    # A container that was killed has installed them before.
+    is_installed = not _find_missing(requirements, [str(folder / "site")], field)
+    if not is_installed and (problem := _install(requirements, index_url, folder)):
         names = " ".join(f"'{text}'" for text in missing)
         # A node that has tried reaches more than the pod does, so its reason says more.
         problem = os.environ.get(NOT_INSTALLED_VARIABLE) or problem

@@ -17,7 +17,7 @@ from faultlab.contract.locustfile.left_behind import LeftBehind, Miss, Reason, d
 from faultlab.contract.users import UsersReport
 from faultlab.load.service.missed_files import FileRequest, MissedFiles
 from faultlab_cli.runs.locustfile import with_locustfile
-from faultlab_operator.loads.locustfile import Locustfile
+from faultlab_operator.resources.user_code import Locustfile
 
 from tests.support.fork_server import ForkServer
 from tests.support.sentences import assert_mentions

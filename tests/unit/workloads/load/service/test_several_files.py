@@ -9,7 +9,7 @@ import pytest
 from faultlab.contract.locustfile.variables import FURTHER_FILES_VARIABLE
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.locustfile import with_locustfile
-from faultlab_operator.loads.locustfile import Locustfile
+from faultlab_operator.resources.user_code import Locustfile
 
 from tests.unit.workloads.load.program import LOAD, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving

@@ -26,6 +26,7 @@ from faultlab.locks.servers import Servers
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.errors import ConfigError, ListenError
 from faultlab.runtime.events import EventRing
+from faultlab.runtime.process import EXIT_BROKEN
 from faultlab.systems.locks.clients.client import Client
 from faultlab.systems.locks.clients.locust_import import import_locust_for_threads
 from faultlab.systems.locks.clients.record import Recorder
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     from locust import User
 
     from faultlab.runtime.admin import Action, AdminServer
+    from faultlab.systems.locks.clients.own_lock import OwnLock
 
 log = logging.getLogger("faultlab.lock_clients")
 
@@ -62,8 +64,11 @@ class LockClientsProcess:
         self._dashboard = _parse_address("--dashboard", dashboard) if dashboard else None
         if not 1 <= config.clients <= MAX_CLIENTS:
             raise ConfigError(f"clients: {config.clients}; there must be 1 to {MAX_CLIENTS}")
+        self._own_lock: OwnLock | None = None
+        self._mistake = ""
         try:
-            self._make_locker().close()
+            if config.code is None:
+                self._make_locker().close()
         except LockError as error:
             raise ConfigError(f"url: {error}") from error
         self.incarnation = secrets.token_hex(8)
@@ -93,6 +98,8 @@ class LockClientsProcess:
 
     def _make_locker(self) -> Any:
         """Returns a new locker for the configured URL and lease."""
+        if self._own_lock is not None:
+            return self._own_lock.create_locker()
         # A comparison shows what a forgetful server does, unless the URL asks for the delay.
         return locker(self._config.url, self._config.lease_ms / 1000, delay_restarts=False)
 
@@ -103,9 +110,31 @@ class LockClientsProcess:
         self._admin = admin.AdminServer(self)
         await self._admin.start(self._listen, self._ports[0])
         await self._serve_history()
+        if self._config.code is None:
+            self._start_clients()
+        else:  # Installing its packages may take minutes, and the ports have to answer meanwhile.
+            threading.Thread(target=self._start_own_lock, name="setup", daemon=True).start()
+
+    def _start_clients(self) -> None:
         for thread in self._threads:
             thread.start()
         log.info("%d clients of %s", self._config.clients, self._config.backend)
+
+    def _start_own_lock(self) -> None:
+        """Loads the user's class, and starts the clients unless it has a mistake."""
+        from faultlab.systems.locks.clients.own_lock_setup import set_up
+
+        self._own_lock = set_up(self._config, self._stop_at_mistake)
+        if self._own_lock is not None:
+            self._start_clients()
+
+    def _stop_at_mistake(self, mistake: str) -> None:
+        """Stops the clients because of a mistake in the user's class, which the status then reports."""
+        self._mistake = self._mistake or f"{self._config.backend}: {mistake}"
+        log.error("%s", self._mistake)
+        self._stopping.set()
+        if not self._config.record:
+            os._exit(EXIT_BROKEN)  # No run asks for the status. The pod's own then quotes the log.
 
     def _create_users(self) -> None:
         """Gives each client a Locust user and a thread that is not yet started.
@@ -267,7 +296,7 @@ class LockClientsProcess:
         recorder = self._recorder
         totals = self._recorder.totals
         at_work = any(thread.is_alive() for thread in self._threads)
-        phase = "running"
+        phase = "starting" if self._config.code and self._own_lock is None else "running"
         if self._stopping.is_set():
             phase = "finishing" if at_work else "finished"
         return LoadStatus(
@@ -283,12 +312,13 @@ class LockClientsProcess:
             wall_time=self._clock.wall_time(),
             started_at_monotonic_ns=recorder.start_ns,
             running_since_monotonic_ns=recorder.first_completion_ns,
+            mistake=self._mistake,
         )
 
     def _join_threads(self) -> None:
         """Waits for the clients' threads to end, for at most STOP_TIMEOUT_S in total."""
         deadline = time.monotonic() + STOP_TIMEOUT_S
-        for thread in self._threads:
+        for thread in filter(threading.Thread.is_alive, self._threads):
             thread.join(max(0.0, deadline - time.monotonic()))
 
 
