@@ -271,6 +271,8 @@ class KubernetesEnvironment:
 
         The result is `Observation.awaits_members`, and False for a service or while no load runs.
         """
+        if self._scenario.spec.load is None:
+            return self._run.writers.awaits_restart()
         key = get_loaded_system(self._scenario)
         progress = read_progress(self._scenario.status)
         if key is None or progress.phase not in _LOAD_PHASES or load.is_request_load:

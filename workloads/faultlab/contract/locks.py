@@ -41,6 +41,8 @@ WAIT: Final = "wait"
 CONTENTS: Final = "contents"
 LOST: Final = "lost"
 """The operations of a lock history; see the module docstring."""
+KILLED: Final = "the client was killed"
+"""The error of the operations that a client's successor ends for it, at the time of its last event."""
 RAMP_UP_SHARE: Final = 0.25
 """The share of each step in which its clients ramp up; it does not count towards the pace."""
 RAMP_DOWN_SHARE: Final = 0.1
@@ -101,7 +103,8 @@ class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
     extend: bool = True
     """Whether a lease is renewed for as long as its client works."""
     seed: int = 1
-    data_dir: str = "/data"
+    data_dir: str = ""
+    """The folder in which the history outlives the process. If empty, the history is only in memory."""
     record: bool = True
     """Whether the clients keep a history."""
     code: Locustfile | None = None

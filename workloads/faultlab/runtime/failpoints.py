@@ -25,14 +25,17 @@ _signalling: Final = threading.Lock()
 
 def moment(name: str) -> None:
     """Marks a failpoint, at which a fault can begin. Only reads one byte unless a fault is waiting."""
-    if _flags[0]:
+    if _flags[0] and is_awaited(name):
         _signal_tracer(zlib.crc32(name.encode()))
 
 
+def is_awaited(name: str) -> bool:
+    """Returns whether a fault waits for this failpoint, for a program that has to go out of its way to it."""
+    return bool(_flags[0] and _flags[2 + zlib.crc32(name.encode()) % (PAGE_BYTES - 2)])
+
+
 def _signal_tracer(code: int) -> None:
-    """Stops this thread for the tracer if a fault waits for the failpoint with this CRC-32."""
-    if not _flags[2 + code % (PAGE_BYTES - 2)]:
-        return
+    """Stops this thread for the tracer, at the failpoint with this CRC-32."""
     import ctypes  # Late: most processes never get here.
 
     with _signalling:

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import shutil
 from collections.abc import Iterable, Mapping
+from itertools import chain
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,6 +16,7 @@ from faultlab.masking.runs import RunMasker
 from faultlab_kube.objects import get_status, has_ended
 from faultlab_operator.children.load_token import derive_token
 from faultlab_operator.children.ownership import get_controller_uid
+from faultlab_operator.common.containers import list_container_statuses
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.members import LoadsHub
@@ -87,6 +89,12 @@ class HistoryWriters:
         mistakes = [writer.mistake for writer in (*statuses.values(), *last_statuses) if writer]
         mistake = next(filter(None, mistakes), "")
         return ObservedLoad(exists=True, status=status, failed=failed, mistake=mistake)
+
+    def awaits_restart(self) -> bool:
+        """Returns whether a writer's container is down, and will come back with the rest of its history."""
+        manifests = (self._services.cache.get("Pod", self._namespace, pod) or {} for pod in self._live_pods)
+        containers = chain.from_iterable(map(list_container_statuses, manifests))
+        return any("running" not in (container.get("state") or {}) for container in containers)
 
     def _follow(self, pod: str, manifest: Mapping[str, Any]) -> None:
         """Polls the running pod's status at its current address, and collects its history."""

@@ -63,10 +63,10 @@ def _running_since_ns(statuses: Sequence[LoadStatus]) -> int | None:
 
 
 def _merge_phases(phases: set[LoadPhase]) -> LoadPhase:
-    """Returns the writers' common phase, or else the first of failed, starting and stopped that any writer is
-    in, or else `finishing`.
+    """Returns the writers' common phase, or else the first of failed, starting, stopped and running that any
+    writer is in, or else `finishing`. So a writer that missed the request to finish gets it again.
     """
     if len(phases) == 1:
         return phases.pop()
-    by_priority: tuple[LoadPhase, ...] = ("failed", "starting", "stopped")
+    by_priority: tuple[LoadPhase, ...] = ("failed", "starting", "stopped", "running")
     return next((phase for phase in by_priority if phase in phases), "finishing")

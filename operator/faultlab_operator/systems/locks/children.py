@@ -108,7 +108,7 @@ def build_client_children(
 ) -> list[tuple[Object, Object]]:
     """Returns a ConfigMap and its Pod for each backend's clients, and for its holder.
 
-    Only a standing comparison's containers restart, because the others would come back without their history.
+    A killed container restarts, and continues its history. One that has finished a history stays finished.
     """
     load = (comparison.spec.load or NO_SCHEDULING).with_defaults(defaults)
     children: list[tuple[Object, Object]] = []
@@ -124,7 +124,7 @@ def build_client_children(
                 image, pulls, f"{pod}-config", config.clients, dashboard, load.resources, code
             )
             spec = schedule_pod(spec, load, build_selector_labels(APP, role, metadata.name))
-            spec["restartPolicy"] = "Always" if comparison.is_standing else "Never"
+            spec["restartPolicy"] = "Always" if comparison.is_standing else "OnFailure"
             config_map = build_config_map(f"{pod}-config", kind, metadata, labels, config)
             if code is not None:
                 config_map["data"] |= build_code_data(code)
@@ -161,6 +161,7 @@ def _build_lockers_config(comparison: LockComparison, backend: Backend, role: st
         rest_ms=round(timing.rest.ms),
         after_ms=round(spec.holder.after.ms) if is_holder else 0,
         extend=spec.holder.extend if is_holder else True,
+        data_dir="/data",
         record=spec.record is not False,
         code=convert_code(backend.lock_class.as_locustfile()) if backend.lock_class else None,
     )
@@ -328,12 +329,10 @@ def _build_locker_pod(
     `code` has the user's class, if the lock is one.
     """
     mounts = [mount_config(config)]
-    scratch: dict[str, Object] = {"tmp": {}}
     memory_mib = 256 + 2 * clients
     if code is not None:
         image = code.image or image
         mounts += iter_code_mounts(code, config)
-        scratch["data"] = {}
         memory_mib += 256  # for pip, and for the packages that it installs
     container = {
         **build_lab_container(CLIENTS, image, pulls, "faultlab-node", "lock-clients"),
@@ -346,4 +345,4 @@ def _build_locker_pod(
     }
     if code is not None:
         container["env"] = build_requirements_env(convert_code(code))
-    return build_pod_spec(container, mounts, 5, scratch)
+    return build_pod_spec(container, mounts, 5, {"data": {}, "tmp": {}})

@@ -120,6 +120,18 @@ async def test_events_appear_in_their_true_order_with_processes_of_their_own(clu
     assert events[0].process == events[2].process != events[1].process
 
 
+@pytest.mark.parametrize(("state", "waits"), [("running", False), ("waiting", True), ("terminated", True)])
+async def test_a_run_waits_for_a_killed_container_but_not_for_a_pod_that_has_ended(
+    cluster: Cluster, state: str, waits: bool
+) -> None:
+    cluster.manifests["a"]["status"]["containerStatuses"] = [{"name": "clients", "state": {state: {}}}]
+    cluster.writers.refresh(PODS)
+    assert cluster.writers.awaits_restart() == waits
+    await cluster.kill("a")
+    cluster.writers.refresh(PODS)
+    assert not cluster.writers.awaits_restart()
+
+
 @pytest.mark.parametrize("next_operator", [None, "on this node", "on another node"])
 async def test_a_killed_pod_leaves_its_history_and_a_gap_also_to_the_next_operator(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, next_operator: str | None
@@ -181,4 +193,4 @@ def test_all_writers_are_one_load_that_begins_and_ends_with_the_last_of_them() -
     found = [
         merge_statuses({"a": make_status(1, phase), "b": make_status(1, other)}) for phase, other in phases
     ]
-    assert [status and status.phase for status in found] == ["finishing", "finished", "starting", "failed"]
+    assert [status and status.phase for status in found] == ["running", "finished", "starting", "failed"]

@@ -99,7 +99,7 @@ async def test_a_standing_client_comes_back(lab: Lab, how: str) -> None:
 @pytest.mark.parametrize("how", ["deleted", "evicted"])
 async def test_a_recording_client_runs_once_whichever_operator_looks(lab: Lab, how: str) -> None:
     await start(lab, RECORDING)
-    assert (lab.get("Pod", HOLDER) or {})["spec"]["restartPolicy"] == "Never"
+    assert (lab.get("Pod", HOLDER) or {})["spec"]["restartPolicy"] == "OnFailure"
     end_holder(lab, how)
     uid = get_uid(lab, "Pod", HOLDER)
     await until(lambda: get_ready(lab)["reason"] == "ClientsEnded")

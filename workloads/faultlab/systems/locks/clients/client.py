@@ -18,11 +18,17 @@ from faultlab.contract.locks import CONTENTS, LOST, UNAVAILABLE_AFTER_S, WAIT, L
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost
 from faultlab.locks.lease_renewal import LeaseRenewer
 from faultlab.locks.servers import Servers
+from faultlab.runtime.failpoints import is_awaited, moment
+from faultlab.systems.locks.clients.acquire_failpoint import AcquireFailpoint
 from faultlab.systems.locks.clients.record import Recorder
 from faultlab.systems.locks.clients.time_slots import TimeSlots
 
 MARKER_SIGNAL: Final = getattr(signal, "SIGWINCH", None)
 """A signal that every process ignores by default."""
+BEFORE_LONG_WORK: Final = "beforeLongWork"
+"""A failpoint for faults that must meet a client at work. If a fault waits for it, the work is long."""
+LONG_WORK_LEASES: Final = 2
+"""The length of such work, so that a lease can run out in it even if it was renewed once."""
 WAIT_S: Final = 1.0
 """The time limit of one acquisition attempt, after which the client checks for shutdown."""
 POLL_S: Final = 0.05
@@ -70,8 +76,9 @@ class Client:
         self._recorder = recorder
         self._stopping = stopping
         self._is_standing = not config.record
-        # A standing client restarts, and must not use the names of its earlier tenures again.
-        self._tenure_count = time.time_ns() // 1000 if self._is_standing else 0
+        # A client that restarts must not use the names of its earlier tenures again.
+        self._tenure_count = time.time_ns() // 1000 if self._is_standing else recorder.holds
+        self._failpoint = AcquireFailpoint()
         self._waiting_since: float | None = None
         """When the first of the attempts for the next tenure began."""
 
@@ -175,7 +182,7 @@ class Client:
         began = time.monotonic()
         attempts_before = locker.attempts
         try:
-            return locker.acquire(self._config.backend, self._lease_s, wait_s)
+            return self._failpoint.acquire(locker, self._config.backend, self._lease_s, wait_s)
         finally:
             wakes = locker.attempts - attempts_before - 1
             if wakes > 0:
@@ -200,6 +207,10 @@ class Client:
         self._notify_guard("enter", "ENTER", token, self._get_lease_end_ms(tenure))
         if self._is_standing and waited_s > UNAVAILABLE_AFTER_S:
             self._guard.send("WAITED", self._config.backend, self._tenure_name, round(waited_s * 1000))
+        work_s = self._config.work_ms / 1000
+        if is_awaited(BEFORE_LONG_WORK):
+            work_s = LONG_WORK_LEASES * self._lease_s
+            moment(BEFORE_LONG_WORK)
         if self._config.extend:
             name = self._tenure_name
 
@@ -213,23 +224,23 @@ class Client:
                 self._lease_s,
                 on_lost,
                 notice_s=self._lease_s * NOTICE_SHARE,
-                at_most_s=self._config.work_ms / 1000 + self._lease_s,
+                at_most_s=work_s + self._lease_s,
                 on_extended=self._on_extended,
             ) as kept:
                 self._write(lambda: kept.hold.valid_until, lost)
-                self._wait_for_work_end(lost)
+                self._wait_for_work_end(work_s, lost)
             tenure = kept.hold
         else:
             self._write(lambda: tenure.valid_until, lost)
-            self._wait_for_work_end(lost)
+            self._wait_for_work_end(work_s, lost)
         left_at = time.monotonic()
         self._guard.send("LEAVE", self._config.backend, self._tenure_name)
         self._release(locker, tenure, left_at)
         self.tenure = None
 
-    def _wait_for_work_end(self, lost: threading.Event) -> None:
-        """Blocks for the configured work time, or until the lock is lost or the client is stopping."""
-        until = time.monotonic() + self._config.work_ms / 1000
+    def _wait_for_work_end(self, work_s: float, lost: threading.Event) -> None:
+        """Blocks for the time of the work, or until the lock is lost or the client is stopping."""
+        until = time.monotonic() + work_s
         while not self._stopping.is_set() and (left_s := until - time.monotonic()) > 0:
             if lost.wait(min(left_s, POLL_S)):
                 return

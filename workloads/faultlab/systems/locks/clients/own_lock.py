@@ -55,7 +55,7 @@ class _CallThread:
 
     def __init__(self, code: UserClass) -> None:
         self._code = code
-        self._calls: queue.Queue[tuple[Callable[[], Any], Future[Any]]] = queue.Queue()
+        self._calls: queue.Queue[tuple[Callable[[], Any], Any, Future[Any]]] = queue.Queue()
         # An executor's thread would keep the process alive while a call hangs.
         self._thread = threading.Thread(target=self._serve, name="own lock", daemon=True)
         self._thread.start()
@@ -63,7 +63,8 @@ class _CallThread:
     def call(self, method: str, function: Callable[[], Any], timeout_s: float) -> Future[Any]:
         """Calls the function, and returns its finished future. Raises ClientContractError if it hangs."""
         future: Future[Any] = Future()
-        self._calls.put((function, future))
+        # The failpoint `insideAcquire` finds the requests by a profile function, which belongs to a thread.
+        self._calls.put((function, sys.getprofile(), future))
         # A pause of the whole process counts as one tick, however long it lasts.
         for _ in range(math.ceil(timeout_s / _TICK_S)):
             if wait([future], _TICK_S).done:
@@ -84,7 +85,8 @@ class _CallThread:
         runner = asyncio.Runner()
         with suppress(queue.ShutDown):
             while True:
-                function, future = self._calls.get()
+                function, profile, future = self._calls.get()
+                sys.setprofile(profile)
                 try:
                     result = function()
                     future.set_result(runner.run(result) if inspect.iscoroutine(result) else result)

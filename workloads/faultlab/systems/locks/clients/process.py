@@ -10,7 +10,9 @@ import secrets
 import signal
 import threading
 import time
+import zlib
 from collections.abc import Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -20,6 +22,7 @@ from faultlab.contract.addresses import listen_host
 from faultlab.contract.load import REFUSAL, LoadStatus, may_serve
 from faultlab.contract.locks import Holding, LockersConfig, LockersStatus
 from faultlab.contract.member import MemberEvent
+from faultlab.history.clocks import identify_clock
 from faultlab.history.collection import build_excerpt
 from faultlab.locks import LockError, locker
 from faultlab.locks.servers import Servers
@@ -78,6 +81,13 @@ class LockClientsProcess:
         self._recorder = Recorder(
             config.backend, config.name, time.monotonic_ns(), keeps_history=config.record
         )
+        if config.record and config.data_dir:
+            # The history's clock starts anew when the node boots, and so must the history.
+            file = Path(config.data_dir, f"history-{zlib.crc32(identify_clock().encode()):08x}")
+            try:
+                self._recorder.continue_in(file)
+            except OSError as error:
+                raise ConfigError(f"dataDir: {error}") from error
         self._stopping = threading.Event()
         self._clients = [
             Client(

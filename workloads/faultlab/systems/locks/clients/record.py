@@ -3,10 +3,13 @@
 import threading
 import time
 from collections import deque
-from typing import Any, Final
+from pathlib import Path
+from typing import Any, BinaryIO, Final
+
+import msgspec
 
 from faultlab.contract.load import LoadWindow, round_percentile
-from faultlab.contract.locks import LOST
+from faultlab.contract.locks import KILLED, LOST
 from faultlab.history.collection import EXCERPT_BYTES
 from faultlab.history.events import Event, EventType, encode_event
 from faultlab.runtime.durations import DurationHistogram
@@ -44,6 +47,44 @@ class Recorder:
         self._next_process = 0
         self._ended = 0
         self._lock = threading.Lock()
+        self._file: BinaryIO | None = None
+
+    def continue_in(self, file: Path) -> None:
+        """Writes the history to this file too, and continues what a killed process has left in it.
+
+        Call it before any operation. The file's first line is the history's `start_ns`. Raises OSError.
+        """
+        self._file = file.open("ab", buffering=0)
+        content = file.read_bytes()
+        whole_lines = content[: content.rfind(b"\n") + 1]
+        self._file.truncate(len(whole_lines))
+        if not whole_lines:
+            self._file.write(b"%d\n" % self.start_ns)
+            return
+        start_ns, _, lines = whole_lines.partition(b"\n")
+        self.start_ns = int(start_ns)
+        self._lines += lines
+        self._close_predecessor(msgspec.json.Decoder(Event).decode_lines(lines))
+
+    def _close_predecessor(self, events: list[Event]) -> None:
+        """Counts a killed process's events, and ends its open operations and tenures at its last event."""
+        self._events = len(events)
+        self._next_process = len({event.process for event in events})
+        killed_ns = self.start_ns + max((event.time for event in events), default=0)
+        for event in events:
+            if event.type != "invoke":
+                self.totals[event.type] += 1
+                self.holds += event.f == "release"
+        for process, event in {event.process: event for event in events}.items():
+            if (event.f, event.type) == ("acquire", "ok"):
+                self._add(process, "invoke", "release", event.value, killed_ns, None)
+            elif event.type != "invoke":
+                continue
+            if event.f == "release" or event.type == "ok":
+                self._add(process, "ok", "release", event.value, killed_ns, KILLED)
+                self.holds += 1
+            else:
+                self._add(process, "info", event.f, event.value, killed_ns, KILLED)
 
     def begin(self, client: int, f: str, value: Any = None, at: float | None = None) -> Attempt:
         """Records an invocation, and returns the attempt whose `end` records the outcome.
@@ -124,7 +165,7 @@ class Recorder:
             acquired_ms = list(self.acquired_ms)
         return round_percentile(sorted(acquired_ms), percent)
 
-    def _add(self, process: int, type_: Any, f: str, value: Any, at_ns: int, error: str | None) -> None:
+    def _add(self, process: int | str, type_: Any, f: str, value: Any, at_ns: int, error: str | None) -> None:
         """Appends an event to the history, or counts it as missed if the history is full."""
         if not self._keeps_history:
             return
@@ -134,7 +175,10 @@ class Recorder:
         event = Event(process, type_, f, self._backend, value, at_ns - self.start_ns)
         event.member = self._member
         event.error = error
-        self._lines += encode_event(event) + b"\n"
+        line = encode_event(event) + b"\n"
+        if self._file is not None:
+            self._file.write(line)
+        self._lines += line
         self._events += 1
 
 
