@@ -105,6 +105,22 @@ def _minority_waits(verdict: dict[str, Any]) -> None:
         assert any(re.match(waited, sentence) for sentence in verdict["story"])
 
 
+def _safety_of_each_lock(verdict: dict[str, Any]) -> None:
+    """Rows 1, 6 and 7 are the pause, the restart and the clocks."""
+    found = {}
+    for part in verdict["parts"]:
+        cells = list(enumerate(part["lock"]["faults"], start=1))
+        assert [cell["state"] != "notTested" and cell["recovered"] for _, cell in cells] == [True] * 8
+        counts = ("overlaps", "lateWritesAccepted", "lateWritesRefused")
+        found[part["name"]] = [[row for row, cell in cells if cell[count]] for count in counts]
+    assert found == {
+        "redis": [[6, 7], [1, 6, 7], []],
+        "redlock": [[6, 7], [1, 6, 7], []],
+        "etcd": [[], [], [1]],
+        "raft": [[7], [], [1, 7]],
+    }
+
+
 def _shard_by_shard(verdict: dict[str, Any]) -> None:
     assert any(
         re.match(r"Shard \d+: demo-\d took over from demo-3", story_line) for story_line in verdict["story"]
@@ -167,6 +183,7 @@ SHOWS: dict[str, Callable[[dict[str, Any]], None]] = {
     "nats-power-failure": _expect_phrases("unsynced writes .* lost in 1 crash", "was the leader at the end"),
     "mongodb-rollback": _expect_phrases("took over from mongodb-"),
     "lock-partition": _minority_waits,
+    "lock-showdown": _safety_of_each_lock,
     "partition-during-a-move": _shard_by_shard,
 }
 """Further assertions on the verdicts of some scenarios, beyond the Pass."""
@@ -208,7 +225,8 @@ def test_a_scenario_on_offer_ends_in_pass_with_proof(
         verdict = passes(world_lab, scenario, tmp_path)
         _names_its_programs(verdict)
         for system in verdict["settings"]["systems"]:
-            if system["kind"] == "LockComparison":
+            # A killed client has not reported its last calls to Locust.
+            if system["kind"] == "LockComparison" and scenario.stem != "lock-showdown":
                 backends = {
                     backend.name for backend in LockComparisonSpec.model_validate(system["spec"]).backends
                 }

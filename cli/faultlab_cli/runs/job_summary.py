@@ -6,12 +6,11 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, urlsplit
 
-from faultlab.contract.run import VerdictDocument
+from faultlab.contract.run import TableRecord, VerdictDocument
 from faultlab.contract.summary import Summary, Tone
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.terminal.escaping import escape_controls, escape_to_one_line
 from faultlab_operator.common.formatting import format_quantity
-from faultlab_operator.common.limit import build_limit_table
 from faultlab_operator.common.presentation import (
     MAX_TILES,
     REMEDIES_HEADING,
@@ -96,11 +95,9 @@ def _iter_verdict_lines(verdict: VerdictDocument) -> Iterator[str]:
         yield from ("", _escape(summary.why))
     yield from _iter_remedy_lines(summary)
     yield from _iter_figure_lines(summary)
-    if verdict.limit and verdict.limit.steps:
-        curve = build_limit_table(verdict.limit)
-        yield from ("", f"### {curve.title}", "")
-        for cells in (curve.heads, ("---",) * len(curve.heads), *curve.rows):
-            yield f"| {' | '.join(cells)} |"
+    for table in verdict.tables:
+        if table.is_main:
+            yield from _iter_table_lines(table)
     tested = f" Tested: {'; '.join(verdict.programs.values())}" if verdict.programs else ""
     yield from ("", _escape(f"Scenario: {verdict.scenario}.{tested}"))
     if verdict.checks:
@@ -173,6 +170,14 @@ def _find_artifact_url(file: Path, environ: Mapping[str, str]) -> str | None:
     if environ.get("JENKINS_URL") and environ.get("BUILD_URL"):
         return f"{environ['BUILD_URL']}artifact/{path}"
     return None
+
+
+def _iter_table_lines(table: TableRecord) -> Iterator[str]:
+    """Yields the Markdown lines of a table with its title and its notes."""
+    heads, *rows = (f"| {' | '.join(map(_escape, cells))} |" for cells in (table.heads, *table.rows))
+    yield from ("", f"### {table.title}", "", heads, "| --- " * len(table.heads) + "|", *rows)
+    for note in table.notes:
+        yield from ("", _escape(note))
 
 
 def _escape(text: str) -> str:

@@ -23,12 +23,10 @@ from faultlab.text import format_count, join_names
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.causes import format_load_exception
 from faultlab_cli.runs.outcome import NextStep, Outcome
-from faultlab_cli.runs.summary import MARKS, print_verdict, render_badge
+from faultlab_cli.runs.summary import MARKS, print_table, print_verdict, render_badge
 from faultlab_cli.terminal.escaping import escape_to_one_line
-from faultlab_cli.terminal.fitted_table import build_fitted_table
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.formatting import format_quantity, format_times
-from faultlab_operator.common.limit import build_limit_table
 from faultlab_operator.common.presentation import CheckState, find_validity_reasons, get_check_state
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubt_registry import DOUBTS
@@ -95,10 +93,9 @@ def print_last_screen(
         print_verdict(console, verdict, outcome.folder, outcome.page)
         sections = [lead, [*_iter_remedy_paragraphs(verdict, width), *_step_paragraphs(next_steps)]]
     else:
-        if verdict.limit and verdict.limit.steps:  # It may be longer than the screen, so it comes before it.
-            curve = build_limit_table(verdict.limit)
-            rows = [list(map(Text, row)) for row in curve.rows]
-            console.print(build_fitted_table(list(map(Text, curve.heads)), [rows], console.width))
+        for table in verdict.tables:
+            if table.is_main:  # It may be longer than the screen, so it comes before it.
+                print_table(console, table)
         sections = [
             list(_iter_story_paragraphs(verdict)),
             list(_check_paragraphs(verdict, width)),

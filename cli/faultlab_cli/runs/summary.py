@@ -83,8 +83,7 @@ def print_verdict(
         if record.folded:
             console.print(f"  {record.title}: see the report.", style="dim", markup=False)
         else:
-            rendered = _build_table(record.heads, record.rows, console.width)
-            console.print(Text(f"  {record.title}", style="italic"), rendered)
+            print_table(console, record)
     if details:
         console.print(Group(*details, Text()))
     console.print(_build_statistics_table(verdict))
@@ -114,6 +113,16 @@ def print_verdict(
         console.print(f"  replay   faultlab find {shlex.quote(str(out / 'replay.yaml'))}", soft_wrap=True)
     if page:
         console.print(f"  page     {page}", soft_wrap=True)
+
+
+def print_table(console: Console, record: TableRecord) -> None:
+    """Prints a table with its title and its notes."""
+    rendered = _build_table(record.heads, record.rows, console.width)
+    if record.notes:  # Such a table has clauses in its cells, which wrap.
+        rendered.leading = 1
+    console.print(Text(f"  {record.title}", style="italic"), rendered)
+    for note in record.notes:
+        console.print(Padding.indent(Text(note), 2))
 
 
 def _build_proof_tables(evidence: Any) -> Sequence[TableRecord]:

@@ -40,7 +40,7 @@ def describe_limit(limit: Limit) -> str:
 def build_limit_table(limit: Limit) -> TableRecord:
     """Returns the curve of latency against throughput: a row for each step, the lowest rate first."""
     steps = sorted(limit.steps, key=lambda step: step.offered_per_second)
-    return TableRecord("Latency against throughput", _HEADS, tuple(map(_build_row, steps)))
+    return TableRecord("Latency against throughput", _HEADS, tuple(map(_build_row, steps)), is_main=True)
 
 
 def _build_row(step: LimitStep) -> tuple[str, ...]:

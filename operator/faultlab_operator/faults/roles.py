@@ -4,6 +4,7 @@ import difflib
 import math
 import random
 from collections.abc import Mapping
+from itertools import chain
 from typing import Final
 
 from faultlab_operator.faults.contract import Members as Members
@@ -201,9 +202,10 @@ def _match_role(side: Side, members: Members) -> list[str]:
         in_part = [name for name in in_part if name in places and places[name].part == side.part]
     if side.role == "any":
         return in_part
-    with_role = [name for name in in_part if name in places and places[name].role == side.role]
+    roles_of = {name: (places[name].role, *places[name].further_roles) for name in in_part if name in places}
+    with_role = [name for name in roles_of if side.role in roles_of[name]]
     if not with_role:
-        roles = dict.fromkeys(places[name].role for name in in_part if name in places)
+        roles = dict.fromkeys(chain.from_iterable(roles_of.values()))
         known = ", ".join([*roles, "any"] if roles else [*LEADERSHIP_ROLES, "any"])
         raise Refusal("NoSuchRole", f"no member has role {side.role}: write one of {known}")
     return with_role

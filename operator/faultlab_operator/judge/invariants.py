@@ -22,6 +22,7 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import find_stale_reads
 from faultlab_operator.judge.phases import find_phases
 from faultlab_operator.judge.windows import FaultWindow
+from faultlab_operator.runs.scenario_spec import format_fault_name
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, Invariant, Measure, Measurement
 from faultlab_operator.systems.contract import Judge, System, SystemRun
@@ -140,6 +141,10 @@ def iter_system_runs(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterato
     targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
     # The last phase may have no writes, which otherwise show where the load ends.
     ending = Ending(max((phase.window.end_ns for phase in find_phases(run)), default=None))
+    timeline = [
+        (entry.title, format_fault_name(record.scenario, index))
+        for index, entry in enumerate(record.scenario_spec.timeline)
+    ]
     for name, kind in record.kinds.items():
         system = SYSTEMS.get(kind)
         if system is None:
@@ -159,6 +164,8 @@ def iter_system_runs(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterato
             fault_records=[records[fault.name] for fault in faults],
             gaps=run.gaps,
             ending=ending,
+            name=name.rpartition("/")[2],
+            timeline=timeline,
         )
         yield JudgedSystem(name, system, system_run)
 

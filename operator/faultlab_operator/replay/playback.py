@@ -52,8 +52,8 @@ from faultlab_operator.replay.view_model import (
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.reading import read_record, read_run_events
 from faultlab_operator.runs.record import ARTIFACTS, HISTORY_FILE, RunRecord, drop_teardown_events
+from faultlab_operator.runs.scenario_spec import format_fault_name
 from faultlab_operator.scenario.collection.run_events import POD_EVENTS
-from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.systems import SYSTEMS
 
 

@@ -114,7 +114,10 @@ def render_report(
         "lanes": draw_role_lanes(run, time_axis) if run.record.has_roles else "",
         "resource_usage": render_usage_charts(run, time_axis),
         "heat_maps": render_heat_maps(verdict.heat_maps, time_axis),
-        "tables": sections.render_tables((*verdict.tables, *build_traffic_tables(verdict))),
+        "main_tables": sections.render_tables([table for table in verdict.tables if table.is_main]),
+        "tables": sections.render_tables(
+            [*(table for table in verdict.tables if not table.is_main), *build_traffic_tables(verdict)]
+        ),
         "checks": checks,
         "faults": sections.render_faults(verdict.faults, run.record, run.events),
         "machines": pods.build_machine_rows(run.events),

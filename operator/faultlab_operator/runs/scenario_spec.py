@@ -133,8 +133,14 @@ def format_phase(name: str | None, index: int) -> str:
     return name or f"changes.{index}"
 
 
+def format_fault_name(scenario: str, index: int) -> str:
+    """Returns the name of the resource for planned fault number `index`."""
+    return f"{scenario}-fault-{index + 1}"
+
+
 class TimelineEntry(msgspec.Struct, frozen=True):
     fault: _Fault = _Fault()
+    title: str = ""
     idle_target: bool = msgspec.field(default=False, name="idleTarget")
     extend_up_to: str | None = msgspec.field(default=None, name="extendUpTo")
     drawn: bool = False

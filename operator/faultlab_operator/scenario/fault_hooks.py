@@ -15,7 +15,8 @@ from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.state import parse_fault
 from faultlab_operator.faults.target_selection import explain_missing_capability
-from faultlab_operator.scenario.manifests import build_fault_manifest, format_fault_name
+from faultlab_operator.runs.scenario_spec import format_fault_name
+from faultlab_operator.scenario.manifests import build_fault_manifest
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 

@@ -8,9 +8,9 @@ from typing import Final
 
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.resources.duration import Duration
+from faultlab_operator.runs.scenario_spec import format_fault_name
 from faultlab_operator.scenario.environment import Observation, ObservedFault, ObservedLoad
 from faultlab_operator.scenario.load_calibration import MIN_MEASURED_S
-from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.scenario.nemesis.plan import ScriptedFault, plan_faults
 from faultlab_operator.scenario.resource import MAX_EXTENDED, ScenarioSpec, TimelineEntry
 

@@ -21,6 +21,7 @@ from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.base import API_VERSION, Model, Resource
 from faultlab_operator.resources.user_code import MAX_VALUE_LENGTH, MAX_VARIABLES
 from faultlab_operator.runs.record import sends_requests
+from faultlab_operator.runs.scenario_spec import format_fault_name
 from faultlab_operator.scenario.hit_by import choose_placeholder, replace_references
 from faultlab_operator.scenario.load_changes import build_load_specs, list_planned_mixes
 from faultlab_operator.scenario.nemesis.plan import DrawnFault, plan_faults
@@ -212,11 +213,6 @@ def _add_endpoints(locustfile: dict[str, Any], scenario: Scenario) -> None:
     variables = locustfile.get("env") or {}
     if endpoints and len(variables) < MAX_VARIABLES:
         locustfile["env"] = variables | {ENDPOINTS: json.dumps(endpoints)}
-
-
-def format_fault_name(scenario: str, index: int) -> str:
-    """Returns the name of the resource for planned fault number `index`."""
-    return f"{scenario}-fault-{index + 1}"
 
 
 def list_fault_keys(scenario: Scenario) -> list[Key]:

@@ -25,6 +25,7 @@ from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.selectors import MAX_NAMED_MEMBERS
 from faultlab_operator.runs.early_end import EarlyEnd
+from faultlab_operator.runs.scenario_spec import format_fault_name
 from faultlab_operator.scenario.environment import (
     MAX_REASONS,
     Action,
@@ -59,7 +60,6 @@ from faultlab_operator.scenario.load_calibration import (
     seems_behind,
 )
 from faultlab_operator.scenario.load_changes import count_applied_load_changes, list_load_changes
-from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.scenario.nemesis.plan import DrawnFault, ScriptedFault, get_scripted_ms, plan_faults
 from faultlab_operator.scenario.own_client import get_extra_final_read_s, has_client
 from faultlab_operator.scenario.resource import WORKLOAD_KINDS, ScenarioSpec

@@ -229,6 +229,12 @@ class TimelineEntry(Model):
         "after it, so that they stay as far apart."
     )
     fault: Fault
+    title: Annotated[str, Field(min_length=1, max_length=80)] | None = Field(
+        default=None,
+        description="For a LockComparison: begins a row of the run's table, which also covers the following "
+        "entries without a title. It counts as tested if all of its faults were active at one time. If no "
+        "entry has a title, each group of overlapping faults is a row.",
+    )
     idle_target: bool | None = Field(
         default=None,
         description="True if the fault's target is idle on purpose, as a standby is. Otherwise a run cannot "

@@ -60,6 +60,8 @@ class Place(NamedTuple):
     """The member's component, one of `Topology.parts`; None for a member that serves all components."""
     leads: bool = False
     """Whether the member currently leads its component, in a system with a leader for each."""
+    further_roles: tuple[str, ...] = ()
+    """Other roles by which a fault can choose the member."""
 
 
 class LoadProfile(NamedTuple):

@@ -46,3 +46,7 @@ class SystemRun(NamedTuple):
     """The gaps in the history. The judge allows for them in checks, but not in a report's section."""
     ending: Ending = Ending()
     """Where the measures end that are about the last seconds."""
+    name: str = ""
+    """The system's name."""
+    timeline: Sequence[tuple[str, str]] = ()
+    """For each entry of the scenario's timeline, its title or an empty string, and the name of its fault."""

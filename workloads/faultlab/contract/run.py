@@ -266,6 +266,23 @@ class CheckRecord(msgspec.Struct, frozen=True, rename="camel"):
     """True if an audit found accepted work that was not lost, but unfinished when its wait ended."""
 
 
+class LockCell(msgspec.Struct, frozen=True, rename="camel"):
+    """What happened to one lock from the start of a group of faults to the start of the next."""
+
+    fault: str
+    """The title of the group."""
+    state: Literal["tested", "notHit", "notTested"]
+    """`notHit`: the faults had no target in this lock. `notTested`: one of them was not proven, or the
+    history has a gap, so the counts may be too low."""
+    overlaps: int = 0
+    late_writes_accepted: int = 0
+    late_writes_refused: int = 0
+    unavailable_ms: float = 0.0
+    """The longest time in which nobody got the lock, and no holder had it who went on to release it."""
+    recovered: bool = True
+    """False if the lock was unavailable at the end, and nobody got it for the rest of the run."""
+
+
 class LockResult(msgspec.Struct, frozen=True, rename="camel"):
     """What happened to one lock of a comparison."""
 
@@ -280,6 +297,8 @@ class LockResult(msgspec.Struct, frozen=True, rename="camel"):
     late_writes_accepted: int
     late_writes_refused: int
     longest_wait_ms: float
+    faults: tuple[LockCell, ...] = ()
+    """The lock's column in the table of faults. Empty if the run has no such table."""
 
 
 class PartRecord(msgspec.Struct, frozen=True, rename="camel"):
@@ -346,6 +365,10 @@ class TableRecord(msgspec.Struct, frozen=True, rename="camel"):
     """Each row has one cell per head; the first names its subject."""
     folded: bool = False
     """Whether it is a long listing, which the report shows on request and the terminal leaves out."""
+    is_main: bool = False
+    """Whether it is the run's main result, which the last screen and the job summary show too."""
+    notes: tuple[str, ...] = ()
+    """Sentences below the table."""
 
 
 class PeriodFigures(msgspec.Struct, frozen=True, rename="camel"):

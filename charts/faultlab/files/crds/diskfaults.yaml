@@ -117,6 +117,9 @@ spec:
                     - holder
                     - clients
                     - server
+                    - majority
+                    - minority
+                    - firstServer
                     - guard
                     - orders
                     - inventory

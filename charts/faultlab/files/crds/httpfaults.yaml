@@ -118,6 +118,9 @@ spec:
                     - holder
                     - clients
                     - server
+                    - majority
+                    - minority
+                    - firstServer
                     - guard
                     - orders
                     - inventory

@@ -120,6 +120,9 @@ spec:
                       - holder
                       - clients
                       - server
+                      - majority
+                      - minority
+                      - firstServer
                       - guard
                       - orders
                       - inventory
@@ -248,6 +251,9 @@ spec:
                     - holder
                     - clients
                     - server
+                    - majority
+                    - minority
+                    - firstServer
                     - guard
                     - orders
                     - inventory
@@ -371,6 +377,9 @@ spec:
                     - holder
                     - clients
                     - server
+                    - majority
+                    - minority
+                    - firstServer
                     - guard
                     - orders
                     - inventory

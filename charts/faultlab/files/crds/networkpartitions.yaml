@@ -141,6 +141,9 @@ spec:
                         - holder
                         - clients
                         - server
+                        - majority
+                        - minority
+                        - firstServer
                         - guard
                         - orders
                         - inventory
@@ -266,6 +269,9 @@ spec:
                         - holder
                         - clients
                         - server
+                        - majority
+                        - minority
+                        - firstServer
                         - guard
                         - orders
                         - inventory

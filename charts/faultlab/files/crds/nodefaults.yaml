@@ -150,6 +150,9 @@ spec:
                     - holder
                     - clients
                     - server
+                    - majority
+                    - minority
+                    - firstServer
                     - guard
                     - orders
                     - inventory
@@ -273,6 +276,9 @@ spec:
                     - holder
                     - clients
                     - server
+                    - majority
+                    - minority
+                    - firstServer
                     - guard
                     - orders
                     - inventory

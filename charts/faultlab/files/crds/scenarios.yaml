@@ -1489,6 +1489,14 @@ spec:
                       - kind
                       - spec
                       type: object
+                    title:
+                      maxLength: 80
+                      minLength: 1
+                      type: string
+                      description: 'For a LockComparison: begins a row of the run''s table, which also
+                        covers the following entries without a title. It counts as tested if all of its
+                        faults were active at one time. If no entry has a title, each group of overlapping
+                        faults is a row.'
                     idleTarget:
                       type: boolean
                       description: True if the fault's target is idle on purpose, as a standby is. Otherwise

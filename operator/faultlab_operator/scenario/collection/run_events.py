@@ -20,6 +20,7 @@ from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.story.topology import describe_links
 from faultlab_operator.runs.record import PHASE_BEGAN, ROLLOUT_COMPLETED, ROLLOUT_STARTED
 from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.runs.scenario_spec import format_fault_name
 from faultlab_operator.scenario.environment import (
     Observation,
     ObservedFault,
@@ -33,7 +34,6 @@ from faultlab_operator.scenario.fault_length import (
     get_needed_operations,
 )
 from faultlab_operator.scenario.load_changes import format_settings, list_load_changes
-from faultlab_operator.scenario.manifests import format_fault_name
 from faultlab_operator.scenario.outside_faults import describe_window
 from faultlab_operator.scenario.raw.changes import describe_change
 from faultlab_operator.scenario.resource import Scenario

@@ -18,7 +18,8 @@ from faultlab_operator.loads.protocol import choose_protocol
 from faultlab_operator.metering.analysis import TrafficAnalysis
 from faultlab_operator.metering.links import find_links
 from faultlab_operator.metering.traces import Pod
-from faultlab_operator.scenario.manifests import format_fault_name, list_load_pods
+from faultlab_operator.runs.scenario_spec import format_fault_name
+from faultlab_operator.scenario.manifests import list_load_pods
 from faultlab_operator.scenario.nemesis.plan import ScriptedFault, plan_faults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services

@@ -26,9 +26,12 @@ from faultlab_operator.systems.locks.clashes import extract_clash, infer_missing
 from faultlab_operator.systems.locks.contents import check_contents_agree, check_no_events
 from faultlab_operator.systems.locks.members import (
     CLIENTS,
+    FIRST_SERVER,
     GUARD,
     HOLDER,
     IMAGES,
+    MAJORITY,
+    MINORITY,
     SERVER,
     build_placements,
     get_dashboard_name,
@@ -131,7 +134,7 @@ SYSTEM: Final = System(
     reconciler=_create_reconciler,
     topology=Topology(
         members=lambda manifest: tuple(_get_placements(manifest)),
-        roles=(HOLDER, CLIENTS, SERVER, GUARD),
+        roles=(HOLDER, CLIENTS, SERVER, MAJORITY, MINORITY, FIRST_SERVER, GUARD),
         places=_get_placements,
         parts=lambda manifest: tuple(backend.name for backend in _parse_spec(manifest).backends),
         voters=lambda _members, _raw_spec: (),

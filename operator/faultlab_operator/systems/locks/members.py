@@ -13,6 +13,10 @@ from faultlab_operator.systems.locks.resource import Backend, LockComparison
 
 GUARD: Final = "guard"
 SERVER: Final = "server"
+MAJORITY: Final = "majority"
+MINORITY: Final = "minority"
+FIRST_SERVER: Final = "firstServer"
+"""Further roles of a lock's servers: the first ones up to a bare majority, the rest, and the very first."""
 CLIENTS: Final = "clients"
 HOLDER: Final = "holder"
 DASHBOARD: Final = "locust"
@@ -50,8 +54,11 @@ def build_placements(name: str, backends: list[Backend]) -> dict[str, Place]:
     servers: dict[str, Place] = {}
     lockers: dict[str, Place] = {}
     for backend in backends:
-        for pod in list_server_names(name, backend):
-            servers[pod] = Place(SERVER, backend.name)
+        for index, pod in enumerate(list_server_names(name, backend)):
+            side = MAJORITY if index <= backend.count // 2 else MINORITY
+            servers[pod] = Place(
+                SERVER, backend.name, further_roles=(side,) if index else (side, FIRST_SERVER)
+            )
         for role, pod in get_locker_names(name, backend).items():
             lockers[pod] = Place(role, backend.name)
     return {get_guard_name(name): Place(GUARD), **servers, **lockers}

@@ -3,13 +3,14 @@
 Everything is derived from the run's own record: the clients' history, and what the guard saw.
 """
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.locks import LateWrite
 from faultlab.contract.locks import LOST, OVERLAP
-from faultlab.contract.run import LockResult, PartRecord, RunEvent
+from faultlab.contract.run import LockCell, LockResult, PartRecord, RunEvent
 from faultlab.contract.summary import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.text import format_count, join_names
@@ -22,6 +23,7 @@ from faultlab_operator.systems.locks.checks import (
     check_stale_writes_refused,
     get_event_lock,
 )
+from faultlab_operator.systems.locks.fault_table import build_fault_table, group_faults, measure_cell
 from faultlab_operator.systems.locks.figures import (
     make_accepted_figure,
     make_refused_figure,
@@ -35,6 +37,7 @@ from faultlab_operator.systems.locks.incidents import (
     describe_overlaps,
     index_evidence,
 )
+from faultlab_operator.systems.locks.members import build_placements
 from faultlab_operator.systems.locks.resource import LockComparisonSpec
 from faultlab_operator.systems.locks.steps import (
     EXPLANATION,
@@ -110,12 +113,20 @@ def build_report_section(run: SystemRun) -> ReportSection:
     general_figures = list[Figure]()
     common_span = find_common_window(run.operations, run.parts)
     evidence = index_evidence(run.events)
+    fault_rows = group_faults(run)
+    places = build_placements(run.name, settings.backends)
+    columns: dict[str, tuple[LockCell, ...]] = {}
     for lock in run.parts:
         operations = [op for op in run.operations if op.key == lock]
         events = [event for event in run.events if get_event_lock(event) == lock]
         tenures = extract_tenures(operations)
         waits = extract_waits(operations, tenures)
-        result = _measure_lock(tenures, waits, events)
+        members = [pod for pod, place in places.items() if place.part in (lock, None)]
+        gap_ns = min((gap.time_ns for gap in run.gaps if gap.pod in members), default=math.inf)
+        columns[lock] = tuple(
+            measure_cell(row, members, tenures.values(), events, gap_ns) for row in fault_rows
+        )
+        result = _measure_lock(tenures, waits, events, columns[lock])
         description = _describe_outcome(result, compute_availability(tenures, waits))
         if not run.faults and settings.steps is None:
             description += _describe_throughput(operations, settings.clients, common_span)
@@ -139,12 +150,15 @@ def build_report_section(run: SystemRun) -> ReportSection:
         remarks = list(describe_steps(measured))
         headline = [*remarks[:1], *headline, *remarks[1:]]
         notes += [*remarks, EXPLANATION]
+    tables = [build_step_table(measured)] if measured else []
+    if fault_rows:
+        tables.append(build_fault_table(columns, is_main=any(title for title, _ in run.timeline)))
     # Keep the same figure of all locks together, so that they can be compared.
     general_figures.sort(key=lambda figure: figure.unit != "ms")
     return ReportSection(
         tuple(rows),
         tuple(notes),
-        tables=(build_step_table(measured),) if measured else (),
+        tables=tuple(tables),
         timed=tuple(Sentence(incident.time_ns, incident.text) for incident in incidents),
         headline=tuple(headline[:2]),
         figures=(*expected_figures, *iter_step_figures(measured), *general_figures),
@@ -258,7 +272,10 @@ def _list_expectations(expect: Sequence[Mapping[str, str]], lock: str) -> list[s
 
 
 def _measure_lock(
-    tenures: Mapping[str, Tenure], waits: Sequence[Wait], events: Sequence[RunEvent]
+    tenures: Mapping[str, Tenure],
+    waits: Sequence[Wait],
+    events: Sequence[RunEvent],
+    cells: tuple[LockCell, ...],
 ) -> LockResult:
     """Counts what happened to one lock, from its tenures, its waits and the guard's events about it."""
     late = [write.accepted for _, write in with_facts(events, LateWrite)]
@@ -269,6 +286,7 @@ def _measure_lock(
         late_writes_accepted=late.count(True),
         late_writes_refused=late.count(False),
         longest_wait_ms=max((wait.length_ns for wait in waits), default=0) / NS_PER_MS,
+        faults=cells,
     )
 
 

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from faultlab.contract.locks import UNAVAILABLE_AFTER_S
+from faultlab.contract.locks import KILLED, UNAVAILABLE_AFTER_S
 from faultlab.history.operations import Operation
 
 UNUSUAL_NS: Final = round(UNAVAILABLE_AFTER_S * 1e9)
@@ -26,6 +26,8 @@ class Tenure(NamedTuple):
     """When the client released the lock or its lease ran out; None if the history ends first."""
     expired: bool
     """Whether the lease ran out before the client released the lock."""
+    released: bool = False
+    """Whether the client gave the lock back, and the servers confirmed that it was still the holder."""
 
 
 class Wait(NamedTuple):
@@ -55,8 +57,11 @@ def extract_tenures(operations: Sequence[Operation]) -> dict[str, Tenure]:
         release = releases.get(name)
         until_ns = None if release is None else _get_start_ns(release)
         # Clients record an expired lease as a release that takes no time.
-        expired = release is not None and release.completed == until_ns
-        tenures[name] = Tenure(name, op.last_member or "", token, _get_end_ns(op), until_ns, expired)
+        expired = release is not None and release.completed == until_ns and release.error != KILLED
+        released = release is not None and not (expired or release.error)
+        tenures[name] = Tenure(
+            name, op.last_member or "", token, _get_end_ns(op), until_ns, expired, released
+        )
     return tenures
 
 

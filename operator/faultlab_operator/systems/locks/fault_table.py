@@ -1,0 +1,173 @@
+"""The table with a row for each fault and a column for each lock, and what each lock is safe for. Pure."""
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+import msgspec
+
+from faultlab.contract.facts import with_facts
+from faultlab.contract.facts.locks import LateWrite
+from faultlab.contract.locks import OVERLAP
+from faultlab.contract.run import FaultRecord, LockCell, RunEvent, TableRecord
+from faultlab.text import join_names
+from faultlab_operator.common.formatting import format_history_time
+from faultlab_operator.common.times import NS_PER_MS, parse_time
+from faultlab_operator.systems.contract import SystemRun
+from faultlab_operator.systems.locks.tenures import UNUSUAL_NS, Tenure
+
+TITLE: Final = "Each fault on each lock"
+
+
+class Row(NamedTuple):
+    """Faults that are staged together."""
+
+    title: str
+    faults: list[FaultRecord]
+    """Those that were injected and healed."""
+    is_proven: bool
+    """Whether all of the row's faults were seen to take effect; if it has a title, also all at once."""
+    start_ns: int
+    end_ns: int
+    """The start of the next row, or of the last attempt to get a lock."""
+
+
+def group_faults(run: SystemRun) -> list[Row]:
+    """Returns the rows: by the timeline's titles, or else one for each group of overlapping faults.
+
+    Without titles, a single group is no table and gives no rows.
+    """
+    windows = {fault.name: window for fault, window in zip(run.fault_records, run.faults, strict=False)}
+    records = {fault.name: fault for fault in run.fault_records}
+    groups: list[tuple[str, list[str]]] = []
+    for title, name in run.timeline:
+        if title:
+            groups.append((title, []))
+        if groups:
+            groups[-1][1].append(name)
+    has_titles = bool(groups)
+    if not has_titles:
+        healed_ns = 0
+        for name, (start_ns, end_ns) in windows.items():
+            if not groups or start_ns >= healed_ns:
+                groups.append((records[name].does or name, []))
+            groups[-1][1].append(name)
+            healed_ns = max(healed_ns, end_ns)
+        groups = groups if len(groups) > 1 else []
+    last_ns = max((op.start for op in run.operations if op.f == "acquire"), default=0)
+    starts_ns = [
+        min((windows[name][0] for name in names if name in windows), default=last_ns) for _, names in groups
+    ]
+    rows = []
+    for (title, names), start_ns in zip(groups, starts_ns, strict=True):
+        faults = [records[name] for name in names if name in records]
+        is_proven = len(faults) == len(names) and all(fault.observed_at for fault in faults)
+        if is_proven and has_titles:
+            # Otherwise a slow machine would spare a lock the very combination that the row is about.
+            is_proven = max(parse_time(str(fault.injected_at)) for fault in faults) < min(
+                parse_time(str(fault.healed_at)) for fault in faults
+            )
+        end_ns = min((later_ns for later_ns in starts_ns if later_ns > start_ns), default=last_ns)
+        rows.append(Row(title, faults, is_proven, start_ns, end_ns))
+    return rows
+
+
+def measure_cell(
+    row: Row,
+    members: Collection[str],
+    tenures: Collection[Tenure],
+    events: Sequence[RunEvent],
+    complete_until_ns: float,
+) -> LockCell:
+    """Returns what happened to one lock in a row.
+
+    `members` are the pods on which the lock depends, `events` are the guard's about it, and its history lacks
+    nothing before `complete_until_ns`.
+    """
+    within = [event for event in events if row.start_ns <= (event.time_ns or 0) < row.end_ns]
+    late = [write.accepted for _, write in with_facts(within, LateWrite)]
+    outages_ns = _measure_outages_ns(row, tenures)
+    longest_ns = max(outages_ns)
+    cell = LockCell(
+        row.title,
+        "tested",
+        overlaps=sum(event.type == OVERLAP for event in within),
+        late_writes_accepted=late.count(True),
+        late_writes_refused=late.count(False),
+        unavailable_ms=longest_ns / NS_PER_MS if longest_ns > UNUSUAL_NS else 0.0,
+        recovered=outages_ns[-1] <= UNUSUAL_NS or any(tenure.from_ns >= row.end_ns for tenure in tenures),
+    )
+    if not row.is_proven or complete_until_ns < row.end_ns:
+        return msgspec.structs.replace(cell, state="notTested", unavailable_ms=0.0, recovered=True)
+    targets = (fault.cut_off or fault.onsets or fault.pods or members for fault in row.faults)
+    is_hit = any(not set(members).isdisjoint(pods) for pods in targets)
+    return cell if is_hit else msgspec.structs.replace(cell, state="notHit")
+
+
+def _measure_outages_ns(row: Row, tenures: Iterable[Tenure]) -> list[int]:
+    """Returns the lengths of the gaps between the times at which the lock was in use. The last ends the row.
+
+    A holder that never gave the lock back only kept the others waiting, so only its start counts as use.
+    """
+    busy_until_ns = [row.start_ns]
+    starts_ns = []
+    for tenure in tenures:
+        until_ns = (tenure.released and tenure.until_ns) or tenure.from_ns
+        if until_ns >= row.start_ns and tenure.from_ns < row.end_ns:
+            starts_ns.append(tenure.from_ns)
+            busy_until_ns.append(max(busy_until_ns[-1], until_ns))
+    return [
+        end_ns - start_ns for start_ns, end_ns in zip(busy_until_ns, [*starts_ns, row.end_ns], strict=True)
+    ]
+
+
+def build_fault_table(columns: Mapping[str, Sequence[LockCell]], *, is_main: bool) -> TableRecord:
+    """Returns the table of the locks' cells. The main table of a run also says what each lock is safe for."""
+    rows = [
+        (f"{number}. {cells[0].fault}", *map(_describe_cell, cells))
+        for number, cells in enumerate(zip(*columns.values(), strict=True), start=1)
+    ]
+    notes = [_describe_safety(lock, cells) for lock, cells in columns.items() if is_main]
+    return TableRecord(TITLE, ("fault", *columns), tuple(rows), is_main=is_main, notes=tuple(notes))
+
+
+def _describe_cell(cell: LockCell) -> str:
+    """Says whether there were two holders, what became of late writes, and how long the outage was."""
+    if cell.state == "notHit" and cell == LockCell(cell.fault, "notHit"):
+        return "not hit"
+    clauses = ["not tested" if cell.state == "notTested" else "one holder"]
+    if cell.overlaps:
+        clauses = ["✘ two holders"]
+    if cell.late_writes_accepted:
+        clauses.append("✘ late write accepted")
+    elif cell.late_writes_refused:
+        clauses.append("✔ late write refused")
+    outage = format_history_time(round(cell.unavailable_ms * NS_PER_MS))
+    if not cell.recovered:
+        clauses.append(f"✘ unavailable {outage}, to the end")
+    elif cell.state != "notTested":
+        clauses.append(f"unavailable {outage}" if cell.unavailable_ms else "no outage")
+    return ",\n".join(clauses)
+
+
+def _describe_safety(lock: str, cells: Sequence[LockCell]) -> str:
+    """Returns one sentence on what the lock is safe for, with the rows that show it."""
+
+    def list_rows(finding: str, applies: Callable[[LockCell], object]) -> list[str]:
+        numbers = [str(number) for number, cell in enumerate(cells, start=1) if applies(cell)]
+        return [f"{finding} in row{'s' * (len(numbers) > 1)} {join_names(numbers)}"] if numbers else []
+
+    two_holders = list_rows("two holders", lambda cell: cell.overlaps)
+    accepted = list_rows("late writes accepted", lambda cell: cell.late_writes_accepted)
+    refused = list_rows("late writes refused", lambda cell: cell.late_writes_refused)
+    stuck = list_rows("never available again", lambda cell: not cell.recovered)
+    untested = list_rows("not tested", lambda cell: cell.state == "notTested")
+    if accepted:
+        use = "is safe only for work that may be done twice"
+    elif untested or not refused:
+        use = "was not shown to protect data"
+    elif two_holders:
+        use = "protects only data whose storage checks the token"
+    else:
+        use = "admits one holder at a time, and protects data whose storage checks the token"
+    findings = [*two_holders, *accepted, *(refused if refused or accepted else ["no late write"])]
+    return f"{lock} {use}: {'; '.join([*findings, *stuck, *untested])}."
