@@ -153,6 +153,13 @@ def test_your_own_client(reader: Reader) -> None:
     assert last_verdict(reader)["lostWrites"] > 0
 
 
+def test_your_own_lock(reader: Reader) -> None:
+    reader.type("faultlab client new lock")
+    reader.type("faultlab client check my_lock.py")
+    (reader.folder / "my_lock.py").write_text(blocks("own-lock.md", "python")[0])
+    reader.type("faultlab client check my_lock.py")
+
+
 def test_published_findings(reader: Reader) -> None:
     reader.type("faultlab run mysql-lost-update --alternatives")
     verdicts = reader.folder.glob("results/mysql-lost-update-*/1-*/verdict.json")

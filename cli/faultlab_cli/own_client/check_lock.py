@@ -11,8 +11,7 @@ from faultlab_operator.resources.base import API_VERSION
 
 def build_empty_scenario() -> dict[str, Any]:
     """Returns a Scenario with a LockComparison to which `--client` adds the only lock."""
-    # The holder works for most of a lease, so that it renews it.
-    spec = {"backends": [], "lease": "2s", "clients": 2, "holder": {"workPerHold": "800ms"}}
+    spec = {"backends": [], "lease": "2s", "clients": 2}
     comparison = {"apiVersion": API_VERSION, "kind": "LockComparison", "metadata": {"name": "lock-check"}}
     return {
         "apiVersion": API_VERSION,

@@ -30,7 +30,14 @@ from faultlab_operator.common.formatting import format_quantity, format_times
 from faultlab_operator.common.presentation import CheckState, find_validity_reasons, get_check_state
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubt_registry import DOUBTS
-from faultlab_operator.judge.doubts import ABORTED, INTERRUPTED, NO_EFFECT, NOT_INJECTED, NOT_STARTED
+from faultlab_operator.judge.doubts import (
+    ABORTED,
+    CLIENT_MISTAKE,
+    INTERRUPTED,
+    NO_EFFECT,
+    NOT_INJECTED,
+    NOT_STARTED,
+)
 from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
 from faultlab_operator.judge.retry_advice import format_retry_remedy, make_retry_reason
 from faultlab_operator.judge.steady.catalog import AUDIT
@@ -269,7 +276,7 @@ def _iter_remedy_paragraphs(verdict: VerdictDocument, width: int) -> Iterator[Pa
     if verdict.verdict != "Inconclusive":
         return
     doubts = [DOUBTS[name] for name in verdict.doubts if name in DOUBTS]
-    if (timed_out := verdict.timed_out_before_faults) is not UNSET:
+    if (timed_out := verdict.timed_out_before_faults) is not UNSET and CLIENT_MISTAKE not in doubts:
         remedy = format_retry_remedy(timed_out=timed_out)
         yield Paragraph(_label("Remedy"), remedy, _Priority.FIRST_REASON, "suggestion")
         doubts = [doubt for doubt in doubts if doubt not in (NOT_STARTED, INTERRUPTED)]

@@ -944,6 +944,36 @@
 - name: a lock on one Redis that is several
   resource: {kind: LockComparison, metadata: {name: bad}, spec: {backends: [{type: redis, servers: 3}]}}
   says: [servers belong to redlock]
+- name: two lock classes of one name
+  resource:
+    kind: LockComparison
+    metadata: {name: bad}
+    spec: {backends: [{type: redis, lockClass: {name: mine, inline: x}}, {type: etcd, lockClass: {name: mine, inline: x}}]}
+  says: [is there twice, a name of its own]
+- name: a lock class with the name of the guard
+  resource:
+    kind: LockComparison
+    metadata: {name: bad}
+    spec: {backends: [{type: redis, lockClass: {name: guard, inline: x}}]}
+  says: [are the lab's]
+- name: a lock class without its file
+  resource:
+    kind: LockComparison
+    metadata: {name: bad}
+    spec: {backends: [{type: redis, lockClass: {name: mine}}]}
+  says: [has one source]
+- name: a lock class beside a library
+  resource:
+    kind: LockComparison
+    metadata: {name: bad}
+    spec: {backends: [{type: redis, client: redis-py, lockClass: {name: mine, inline: x}}]}
+  says: [leave client and restarts out]
+- name: a lock class whose pods' names would be too long
+  resource:
+    kind: LockComparison
+    metadata: {name: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa}
+    spec: {backends: [{type: redis, lockClass: {name: twelve-chars, inline: x}}]}
+  says: [at most 51 characters together]
 - name: a crowd of lock clients that shrinks
   resource: {kind: LockComparison, metadata: {name: bad}, spec: {steps: {clients: [1, 50, 10]}}}
   says: [must grow, ascending order, "[1, 10, 50]"]

@@ -235,6 +235,15 @@
     spec:
       systems: [{kind: LockComparison, metadata: {name: demo}}]
       expect: [{check: mutualExclusion}]
+- name: lock classes of one type beside the lab's lock
+  resource:
+    kind: LockComparison
+    metadata: {name: locks}
+    spec:
+      backends:
+        - {type: redis, persistence: none, restarts: atOnce}
+        - {type: redis, persistence: none, restarts: atOnce, lockClass: {name: mine, inline: x}}
+        - {type: redis, persistence: none, restarts: atOnce, lockClass: {name: other, inline: x}}
 - name: more and more clients of a lock
   resource: {kind: LockComparison, metadata: {name: locks}, spec: {steps: {clients: [1, 10, 50, 100, 150, 200]}}}
 - name: a scenario that brings its store along

@@ -58,6 +58,17 @@ def test_a_manifest_can_be_applied_again_after_an_upgrade(api: Any, record: bool
     assert answer.accepted, answer.message
 
 
+def test_a_lock_class_can_be_edited_like_the_clients_but_not_renamed(api: Any) -> None:
+    def build_backends(name: str, inline: str) -> dict[str, Any]:
+        return {"backends": [*BACKENDS, {"type": "redis", "lockClass": {"name": name, "inline": inline}}]}
+
+    spec = build_backends("mine", "old")
+    assert edit(api, spec, spec).accepted
+    assert not edit(api, spec, build_backends("mine", "new")).accepted
+    assert edit(api, spec | {"record": False}, build_backends("mine", "new")).accepted
+    assert not edit(api, spec | {"record": False}, build_backends("other", "old")).accepted
+
+
 def find_changed_lists(written: Any, stored: Any) -> Iterator[Any]:
     if isinstance(written, dict):
         for name, value in written.items():

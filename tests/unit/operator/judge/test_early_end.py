@@ -21,6 +21,7 @@ FAULT = "shop-fault-1"
         ("the run was aborted before any fault, because of errors", None, {"aborted"}),
         ("reworded", EarlyEnd("faultRefused", "reworded", FAULT), {"interrupted", "notInjected"}),
         (f"{FAULT} was refused: no agent", None, {"interrupted", "notInjected"}),
+        ("line 7", EarlyEnd("clientMistake", "line 7"), {"clientMistake"}),
         ("the load failed", None, {"interrupted", "notInjected", "faultsNotStarted"}),
     ],
 )
@@ -34,5 +35,5 @@ def test_the_doubts_follow_from_why_the_timeline_ended(
     made.change(reasons=(reason,), early_end=early_end, faults=(fault,), spec=spec)
     verdict = judge_directory(made.write(tmp_path))
     assert (verdict.verdict, set(verdict.doubts)) == ("Inconclusive", doubts)
-    assert verdict.reasons[0] == reason
+    assert verdict.reasons[0].removeprefix("the client has a mistake: ") == reason
     assert verdict.aborted == (reason if "aborted" in doubts else "")

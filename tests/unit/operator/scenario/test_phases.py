@@ -11,6 +11,7 @@ from faultlab.contract.load import LoadChange, LoadOffer, LoadPace, LoadWindow
 from faultlab.contract.replacement import Replacement
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.faults.partition.resource import NetworkPartition
+from faultlab_operator.runs.early_end import EarlyEnd
 from faultlab_operator.scenario.environment import (
     BeginPlan,
     ChangeSystem,
@@ -239,6 +240,18 @@ def test_a_load_that_fails_under_a_fault_has_the_fault_healed_at_once() -> None:
     assert healed_in is not None
     assert healed_in - world.fault_at["run-fault-1"] < timedelta(seconds=1)
     assert "Settle" not in world.phases()
+
+
+@pytest.mark.parametrize("phase", ["Healthy", "Fault", "FinalRead"])
+def test_a_mistake_in_a_users_lock_is_the_only_reason_whenever_it_shows(phase: str) -> None:
+    def report_mistake(world: SimulatedWorld) -> None:
+        if world.progress.started_at(phase):  # type: ignore[arg-type]
+            world.observed = replace(world.observed, load=replace(world.observed.load, mistake="line 7"))
+
+    world = SimulatedWorld(bend=report_mistake).run()
+    assert world.progress.reasons == ("line 7",)
+    assert world.progress.early_end == EarlyEnd("clientMistake", "line 7")
+    assert ("Settle" in world.phases()) == (phase == "FinalRead")
 
 
 def test_a_run_beyond_its_timeout_is_broken_off() -> None:

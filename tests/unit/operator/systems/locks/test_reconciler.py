@@ -52,6 +52,14 @@ async def start(lab: Lab, spec: dict[str, Any]) -> None:
     await until(lambda: get_ready(lab).get("status") == "True")
 
 
+async def test_the_clients_of_a_lock_class_wait_for_its_config_map(lab: Lab) -> None:
+    backend = {"type": "etcd", "lockClass": {"name": "mine", "configMap": {"name": "absent"}}}
+    lab.apply(KIND, "demo", {"backends": [backend]})
+    await until(lambda: get_ready(lab).get("reason") == "InvalidPod")
+    assert_mentions(get_ready(lab)["message"], "mine", "ConfigMap absent")
+    assert lab.get("Pod", "demo-mine-holder") is None
+
+
 def end_holder(lab: Lab, how: str) -> None:
     if how == "deleted":
         lab.registry.delete("pods", NAMESPACE, HOLDER, grace_seconds=0)

@@ -72,8 +72,10 @@ def try_lock(lock: OwnLock, timeout_s: float) -> bool:
     Raises Mistake, also if the trial keeps failing for `timeout_s`.
     """
     deadline = time.monotonic() + timeout_s
-    call_timeout_s = min(timeout_s, TRIAL_CALL_TIMEOUT_S)
-    with lock.create_locker(call_timeout_s) as first, lock.create_locker(call_timeout_s) as second:
+    with (
+        lock.create_locker(TRIAL_CALL_TIMEOUT_S) as first,
+        lock.create_locker(TRIAL_CALL_TIMEOUT_S) as second,
+    ):
         while True:
             try:
                 return _try_once(lock, first, second)
