@@ -43,7 +43,7 @@ def with_clients(
         if len(files) > 1 or has_lock_class(files[0]):
             raise CliError(
                 "a load has one --client, and locks need a scenario that creates a LockComparison, such as "
-                "lock-holder-pauses"
+                "lock-showdown"
             )
         return with_client(scenario, files[0], include=include, exclude=exclude, notify=notify)
     spec = comparison["spec"] = comparison.get("spec") or {}
