@@ -157,7 +157,7 @@ def test_your_own_lock(reader: Reader) -> None:
     reader.type("faultlab client new lock")
     reader.type("faultlab client check my_lock.py")
     (reader.folder / "my_lock.py").write_text(blocks("own-lock.md", "python")[0])
-    reader.type("faultlab client check my_lock.py")
+    reader.type("faultlab run lock-showdown --client my_lock.py", exits=1)  # It has no fencing token.
 
 
 def test_published_findings(reader: Reader) -> None:

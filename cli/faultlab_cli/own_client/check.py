@@ -14,6 +14,7 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.own_locks import find_comparison
+from faultlab_operator.systems.locks import MUTUAL_EXCLUSION
 
 OPERATION_TIMEOUT_S: Final = 2.0
 _MAX_NAME_LENGTH: Final = 40
@@ -43,7 +44,7 @@ def remove_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
     spec = short.get("spec") or {}
     for field in _FAULT_FIELDS:
         spec.pop(field, None)
-    checks = ["mutualExclusion"] if find_comparison(short) else _lighten_load(spec.get("load"))
+    checks = [MUTUAL_EXCLUSION] if find_comparison(short) else _lighten_load(spec.get("load"))
     spec["expect"] = [{"check": name} for name in checks]
     spec |= {"title": "Does the client work without faults?", "warmUp": {"duration": "2s"}, "settle": "1s"}
     short["metadata"]["name"] = f"{short['metadata']['name'][:_MAX_NAME_LENGTH].rstrip('-.')}-check"

@@ -11,7 +11,7 @@ import pytest
 from redis import Redis
 
 from faultlab.locks import Busy, Lost, Unsure
-from faultlab.systems.locks.clients import own_lock_setup
+from faultlab.systems.locks.clients import acquire_failpoint, own_lock_setup
 from faultlab.systems.locks.clients.own_lock import Mistake, OwnLock
 from faultlab.systems.locks.clients.own_lock_setup import try_lock
 from faultlab_cli.own_client.new import render_starter_files
@@ -140,6 +140,30 @@ def test_the_trial_tells_a_lock_that_excludes_from_one_that_does_not(
     monkeypatch.setattr(own_lock_setup, "TRIAL_LEASE_S", 0)  # The second holder comes after the lease.
     with pytest.raises(Mistake, match="acquire waited"):
         try_lock(lock, 0)
+
+
+def test_a_fault_inside_acquire_lands_between_the_classs_requests(
+    load: Load, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lock = load(
+        "import socket\n"
+        "sent = []\n"
+        "def acquire(self, name, lease_s):\n"
+        "    near, far = self.socket.socketpair()\n"
+        "    with near, far:\n"
+        "        for request in (b'SETNX', b'EXPIRE'): self.sent.append(near.send(request))\n"
+        "    return True"
+    )
+    sent_before: list[int] = []
+    monkeypatch.setattr(acquire_failpoint, "is_awaited", lambda _: True)
+    monkeypatch.setattr(
+        acquire_failpoint, "moment", lambda _: sent_before.append(len(sys.modules["mine"].Lock.sent))
+    )
+    failpoint = acquire_failpoint.AcquireFailpoint()
+    with lock.create_locker() as locker:
+        for _ in range(2):  # The first attempt shows how many requests there are.
+            failpoint.acquire(locker, "job", 2, 0)
+    assert sent_before == [3]
 
 
 @needs_linux
