@@ -6,6 +6,7 @@ from typing import Final
 
 from faultlab.text import format_count
 from faultlab_course.mechanism import Cell, Lane, Panel, Row, Span, Table, Timeline, Tone, make_row
+from faultlab_course.real_runs.systems.locks_keys import draw_keys, find_cut_links
 from faultlab_course.real_runs.systems.locks_pause import (
     HolderPause,
     find_holder_pause,
@@ -28,7 +29,7 @@ def draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
     servers.
 
     The timeline appears once the paused tenure has begun, and the servers if the run has a kill or a
-    partition.
+    partition. Redlock's servers are drawn with their keys where those are known.
     """
     pause = find_holder_pause(run)
     if pause and pause.began_ns <= at_ns:
@@ -38,7 +39,10 @@ def draw_panels(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
     )
     yield Table(title="Who has the lock", columns=("", "believes", "its lease", "token"), rows=rows)
     if any(fault.record.action == "kill" or fault.record.cut_edges for fault in run.faults):
-        yield _draw_servers(run, at_ns)
+        others = (find_member(run, HOLDER), find_member(run, CLIENTS), find_member(run, f"{GUARD}-0"))
+        servers = [member for member in run.members if member not in others]
+        keys = draw_keys(run, pause, servers, at_ns) if pause else None
+        yield keys or _draw_servers(run, servers, at_ns)
 
 
 def _build_belief_row(run: FinishedRun, client: str, pause: HolderPause | None, at_ns: int) -> Row:
@@ -154,19 +158,11 @@ def _describe_late_write(run: FinishedRun, pause: HolderPause) -> tuple[str, Ton
     )
 
 
-def _draw_servers(run: FinishedRun, at_ns: int) -> Table:
-    """Returns a table of the lock's servers: whether the holder reaches each, and whether it was killed.
-
-    The run does not record the servers' keys, but the holder's key can only be on servers that it reaches.
-    """
+def _draw_servers(run: FinishedRun, servers: Sequence[str], at_ns: int) -> Table:
+    """Returns a table of the lock's servers: whether the holder reaches each, and whether it was killed."""
     holder = find_member(run, HOLDER)
-    not_servers = (holder, find_member(run, CLIENTS), find_member(run, f"{GUARD}-0"))
-    servers = [member for member in run.members if member not in not_servers]
     begun = [fault for fault in run.faults if fault.start_ns <= at_ns]
-    cut: set[tuple[str, str]] = set()
-    for fault in begun:
-        if at_ns < fault.end_ns:
-            cut.update((edge.source, edge.target) for edge in fault.record.cut_edges)
+    cut = find_cut_links(run, at_ns)
     rows: list[Row] = []
     for server in servers:
         is_cut = (holder, server) in cut

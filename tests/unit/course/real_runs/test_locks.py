@@ -1,16 +1,21 @@
 """What the course makes of a lock whose holder is paused from 1 s to 7 s."""
 
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from faultlab.contract.run import FaultRecord
+from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab.history.events import Event, write_events
 from faultlab.history.operations import pair_events
+from faultlab_course import catalogue, recordings
 from faultlab_course.errors import CourseError
+from faultlab_course.mechanism import Quorum, Quorums
 from faultlab_course.real_runs.stored import read_lesson_run
 from faultlab_course.real_runs.systems.locks import TEACHING
+from faultlab_course.real_runs.systems.locks_keys import draw_keys
+from faultlab_course.real_runs.systems.locks_pause import find_holder_pause
 from faultlab_course.real_runs.teaching import FinishedRun, InjectedFault
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, write_record
 from faultlab_operator.systems import SYSTEMS
@@ -73,6 +78,43 @@ def test_the_storage_shows_the_late_write_only_from_the_step_that_tells_of_it() 
     *_, late = TEACHING.moments(run)
     assert TEACHING.caption(run, GUARD, 7 * S) == "B, token 2"
     assert TEACHING.caption(run, GUARD, late.at_ns) == "A, token 1"
+
+
+@pytest.mark.parametrize(
+    ("lock", "expected"),
+    [("redlock", {("012", ""), ("01", ""), ("01", "234")}), ("synced", {("012", ""), ("01", "")})],
+)
+def test_the_lesson_on_redlock_shows_which_servers_have_whose_key(
+    lock: str, expected: set[tuple[str, str]]
+) -> None:
+    def list_servers(quorum: Quorum) -> str:
+        return "".join(vote.member[-1] for vote in quorum.votes if vote.answer == "yes")
+
+    steps = recordings.load(catalogue.load("distributed-lock"), {"lock": lock}).steps
+    panels = chain.from_iterable(step.state for step in steps)
+    drawn = {tuple(map(list_servers, panel.quorums)) for panel in panels if isinstance(panel, Quorums)}
+    assert drawn == expected
+
+
+@pytest.mark.parametrize(
+    ("persistence", "second", "expected"),
+    [("none", 1.5, [2, 0]), ("none", 3.5, [1, 0]), ("none", 5, [1, 2]), ("always", 3.5, [2, 0])],
+)
+def test_a_server_that_restarts_empty_loses_the_holders_key(
+    persistence: str, second: float, expected: list[int]
+) -> None:
+    run = paused_run(lease_ends_s=8, other_at_s=4, accepted=True)
+    paused = find_holder_pause(run)
+    assert paused is not None
+    cut = FaultRecord("cut", "NetworkPartition", "", "", "", "", cut_edges=(CutEdge(A, "s2"),))
+    kill = FaultRecord("kill", "ProcessFault", "", "", "", "", action="kill", pods=("s1",))
+    run = run._replace(
+        spec={"backends": [{"type": "redlock", "persistence": persistence}]},
+        faults=[InjectedFault(cut, 0, 9 * S), *run.faults, InjectedFault(kill, 2 * S, 3 * S)],
+    )
+    keys = draw_keys(run, paused, ["s0", "s1", "s2"], round(second * S))
+    assert keys is not None
+    assert [quorum.count for quorum in keys.quorums] == expected
 
 
 WITHOUT_HOLDER = {
