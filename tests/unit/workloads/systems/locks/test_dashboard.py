@@ -48,6 +48,15 @@ def test_a_call_counts_in_the_tick_in_which_it_ended_unless_that_tick_is_drawn()
     assert counts.totals == {"ok": 2, "fail": 1}
 
 
+def test_the_window_has_the_latencies_of_the_last_seconds_successful_calls() -> None:
+    counts = CallCounts()
+    counts.add("a", "etcd", Call("acquire", "ok", 900, age_ms=0), now_s=8.0)
+    counts.add("a", "etcd", Call("acquire", "ok", 7, age_ms=400), now_s=10.0)
+    counts.add("a", "etcd", Call("acquire", "fail", 1000, age_ms=0), now_s=10.0)
+    window = counts.build_window(10_500)
+    assert (window.ok, window.fail, window.p50_ms, window.p99_ms) == (1, 1, 7, 7)
+
+
 def test_errors_that_differ_only_in_numbers_are_one_row() -> None:
     counts = CallCounts()
     for port in (1, 2):

@@ -18,7 +18,7 @@ from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_STOPPED
 from locust.stats import stats_history
 
-from faultlab.contract.load import LoadChange, LoadPhase, LoadStatus, LoadWindow
+from faultlab.contract.load import LoadChange, LoadPhase, LoadStatus
 from faultlab.contract.load_timeline import ErrorCount
 from faultlab.contract.lock_reports import (
     MAX_REPORT_BYTES,
@@ -113,7 +113,7 @@ class Dashboard:
             self._master.update_states(time.time())
 
     def _build_status(self) -> LoadStatus:
-        """Returns the load's phase, users and total outcomes, with an empty window of rates."""
+        """Returns the load's phase, users, total outcomes and last second."""
         totals = self._counts.totals
         return LoadStatus(
             name=self._config.comparison,
@@ -123,8 +123,7 @@ class Dashboard:
             info=totals["info"],
             missed=0,
             users=self.users,
-            # A run takes its rates from the clients' pods, which do not depend on this one.
-            window=LoadWindow(0.0, 0.0, 0, 0, 0, None, None),
+            window=self._counts.build_window(self.now_ms),
             monotonic_ns=time.monotonic_ns(),
             wall_time=datetime.now(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z"),
             started_at_monotonic_ns=self._started_ns,
