@@ -6,6 +6,7 @@ import { HINT, showCausalOrder } from "./views/causality.ts";
 import { createAlignedViews } from "./views/compare.ts";
 import type { Change, Mark, Proof, Stamp } from "./model/contract.ts";
 import { findCurrentRun } from "./model/state.ts";
+import { PICTURES } from "./systems/table.ts";
 import { el, setAttribute } from "./ui/dom.ts";
 import { addHeatTooltips } from "./views/heat.ts";
 import { getFaultEndMs } from "./timeline/lanes.ts";
@@ -44,11 +45,19 @@ function makeReadOnly(view: View): void {
   };
 }
 
+/** Puts the systems' own pictures of the whole run into the summary. */
+function showSummaryPictures({ history, timeline }: View): void {
+  const pictures = [...history.systems.values()].flatMap((system) =>
+    PICTURES[system.drawing?.picture ?? ""]?.drawSummary?.(history, system, timeline.getZeroMs()) ?? []);
+  if (pictures.length) document.querySelector("#picture")?.append(el("h2", {}, "What happened when"), ...pictures);
+}
+
 async function showReplay(container: HTMLElement): Promise<void> {
   const view = new View(false);
   const { changes, proofs } = await unpack(container.querySelector("script")?.textContent ?? "");
   makeReadOnly(view);
   view.play(changes);
+  showSummaryPictures(view);
   view.player.playing = false;
   view.player.atMs = findInitialTimeMs(view);
   container.append(el("div", { class: "replay" }, view.systems, view.story.root, view.timeline.root));

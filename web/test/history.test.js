@@ -72,19 +72,11 @@ test("an hour is kept", () => {
   assert.ok(history.marks.length < 3800);
 });
 
-test("the holders of a lock are named in its lane", () => {
-  const id = "LockComparison/lab/locks";
-  const hold = (member, client) => ({ lock: "redis", member: `locks-redis-${member}`, client });
-  const history = makeHistory([
-    { type: "lab", atMs: 1 },
-    { type: "holds", atMs: 2, id, holds: [hold("holder", 1)] },
-    { type: "holds", atMs: 3, id, holds: [hold("holder", 1), hold("clients", 2)] },
-    { type: "holds", atMs: 4, id },
-  ]);
-  const spans = history.lanes.get(makeLaneKey(id, "lock redis"));
-  assert.deepEqual(spans.map((span) => [span.fromMs, span.toMs, span.holders.join()]), [
-    [2, 3, "holder/1"], [3, 4, "clients/2,holder/1"],
-  ]);
+test("timelines that overlap give each tenure once, as it was reported last", () => {
+  const report = (sinceMs, ...spans) =>
+    ({ type: "holds", atMs: sinceMs + 50, id: "s", timeline: { sinceMs, tenures: spans.map(([fromMs, untilMs]) => ({ lock: "l", fromMs, untilMs })) } });
+  const history = makeHistory([report(0, [1, 5], [20, 50]), report(10, [20, 55]), { type: "holds", atMs: 70, id: "s" }, report(60, [70, 80])]);
+  assert.deepEqual(history.locks.get("s").getTenures("l").map(({ fromMs, untilMs }) => [fromMs, untilMs]), [[1, 5], [20, 55], [70, 80]]);
 });
 
 test("the history of an empty lab begins with its first change", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { History } from "../node_modules/.tried/model/history.js";
 import { findParents } from "../node_modules/.tried/model/nesting.js";
-import { applyChange, EMPTY } from "../node_modules/.tried/model/state.js";
 import { buildLockRows, tallyMark } from "../node_modules/.tried/systems/locks/model.js";
 
 const ID = "LockComparison/lab/locks";
@@ -20,8 +20,9 @@ function rowsAt(atMs, changes, { settings = SETTINGS, faults = [], members = MEM
   const system = { type: "system", id: ID, name: "locks", atMs: 0, members, drawing: { settings } };
   const memory = new Map();
   for (const change of changes) if (change.type === "mark") tallyMark(memory, change);
-  const state = [system, ...changes].reduce(applyChange, EMPTY);
-  return Object.fromEntries(buildLockRows({ state, system, members, memory, atMs, faults }).map((row) => [row.lock, row]));
+  const history = new History();
+  for (const change of [system, ...changes]) history.record(change);
+  return Object.fromEntries(buildLockRows({ state: history.latest, history, system, members, memory, atMs, faults }).map((row) => [row.lock, row]));
 }
 
 test("each backend has a row, and only the lab's own etcd client has tokens", () => {
@@ -61,7 +62,20 @@ test("a row has its last outage, and then the return of the holder that caused i
   const changes = [recovery(1, "LockRecovered", 1900), recovery(2, "HolderReturned", 7000), recovery(3, "LockRecovered", 10_000)];
   const getRow = (count) => rowsAt(9, changes.slice(0, count), { settings: { ...SETTINGS, record: false } }).etcd;
   assert.deepEqual([1, 2, 3].map(getRow).map((row) => [row.unavailableMs, row.awayMs, row.overlaps]), [[1900, undefined, 0], [1900, 7000, 0], [10_000, undefined, 0]]);
+  assert.equal(rowsAt(9, [...changes, recovery(4, "LockRecovered", 1900)]).etcd.longestOutageMs, 10_000);
   assert.deepEqual([getRow(0).reportsOutages, rowsAt(0, []).etcd.reportsOutages], [true, false]);
+});
+
+test("the operator's totals count, and not the events that the page happens to have", () => {
+  const totals = { redis: { accepted: 7, longestOutageMs: 10_200 }, etcd: {} };
+  const { redis, etcd } = rowsAt(9, [lateWrite(1, { lock: "etcd", accepted: false }), { ...holds(2), totals }]);
+  assert.deepEqual([redis.accepted, redis.longestOutageMs, etcd.refused], [7, 10_200, 0]);
+});
+
+test("in a replay, a killed holder has the lock only until its lease runs out", () => {
+  const timeline = { sinceMs: 0, tenures: [{ lock: "redis", member: "locks-redis-holder", fromMs: 1000, untilMs: 3000, expired: true }] };
+  const changes = [{ ...holds(0), timeline }, holds(1000, hold("redis", "holder", { acquiredMs: 1000 }))];
+  assert.deepEqual([2900, 3100].map((atMs) => rowsAt(atMs, changes).redis.holders.length), [1, 0]);
 });
 
 test("two holders are named although no sample saw them, and stay counted afterwards", () => {
@@ -76,12 +90,12 @@ test("two holders are named although no sample saw them, and stay counted afterw
 test("a row says how many of its servers a cut hits", () => {
   const servers = [0, 1, 2].map((index) => ({ name: `locks-etcd-${index}`, part: "etcd", place: "server" }));
   const faults = [{ members: ["locks-etcd-0", "locks-etcd-1"], edges: [{ source: "locks-etcd-0", target: "locks-etcd-2" }] }];
-  assert.deepEqual(rowsAt(0, [], { members: servers, faults }).etcd.faults, ["2 of 3 servers: links cut"]);
+  assert.deepEqual(rowsAt(0, [], { members: servers, faults }).etcd.faults, ["2 of 3 servers cut off"]);
 });
 
 test("a fault is named in the rows of the locks that it hits", () => {
   const faults = [{ makes: "killed", members: ["locks-etcd-0"] }, { edges: [{ source: "locks-redis-0", target: "locks-redis-clients" }] }];
-  assert.deepEqual(Object.values(rowsAt(0, [], { faults })).map((row) => row.faults), [["links cut"], ["server 0: killed"], []]);
+  assert.deepEqual(Object.values(rowsAt(0, [], { faults })).map((row) => row.faults), [["links cut"], ["server killed"], []]);
 });
 
 test("the cluster behind a lock is nested in the comparison, and its namesake elsewhere is not", () => {

@@ -16,6 +16,7 @@ from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab.contract.web_ui import (
     Change,
     Fault,
+    Holds,
     Lab,
     Load,
     Mark,
@@ -361,8 +362,13 @@ def _iter_history_documents(run: RecordedRun, marks: Sequence[Mark]) -> Iterator
     try:
         yield from load_ticks(path, ticker)
         for kind in dict.fromkeys(run.record.kinds.values()):
-            if kind in SYSTEMS:
-                yield from SYSTEMS[kind].display.missing_marks(marks, read_events(path), since_ms)
+            if kind not in SYSTEMS:
+                continue
+            display = SYSTEMS[kind].display
+            yield from display.missing_marks(marks, read_events(path), since_ms)
+            if display.lock_timeline and ticker.system:
+                timeline = display.lock_timeline(marks, read_events(path), since_ms)
+                yield Holds(run.began_ms, ticker.system, timeline=timeline)
     except HistoryError as error:
         yield Mark(
             since_ms, "HistoryDamaged", f"throughput is shown only in part: {error}", "news", ticker.load

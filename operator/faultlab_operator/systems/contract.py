@@ -9,6 +9,7 @@ from faultlab.contract.run import HeatMap, MemberView, PartRecord, RunEvent, Tab
 from faultlab.contract.summary import Figure
 from faultlab.contract.web_ui import Clash, Holds, Mark, Spread
 from faultlab.contract.web_ui.drawing import Drawing
+from faultlab.contract.web_ui.locks import LockTimeline
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab_operator.common.containers import ClientPort
@@ -275,8 +276,10 @@ class Display(NamedTuple):
 
     report_section: Callable[[SystemRun], ReportSection] = lambda _: ReportSection()
     """Builds the system's section of a run's report. Pure."""
-    live_views: Callable[[str, int, Mapping[str, MemberView]], tuple[Holds | Spread, ...]] = lambda *_: ()
-    """Builds the system's extra views for the web UI from its id, the time and the members' views. Pure."""
+    live_views: Callable[
+        [str, int, Mapping[str, MemberView], Mapping[str, Any]], tuple[Holds | Spread, ...]
+    ] = lambda *_: ()
+    """Builds extra views for the web UI from the system's id, the time, its members and its status. Pure."""
     replay_view: Callable[[str, int, RunEvent], Holds | Spread | None] = lambda *_: None
     """Builds the same views for a past run, from a member's event."""
     leader_title: str = "leader"
@@ -292,6 +295,8 @@ class Display(NamedTuple):
 
     Its arguments are the reported marks, the history, and the Unix time in ms of the history's time 0.
     """
+    lock_timeline: Callable[[Sequence[Mark], Iterable[Event], int], LockTimeline] | None = None
+    """Returns who held the system's locks in a past run. Its arguments are those of `missing_marks`."""
     proves: Mapping[str, str] = {}
     """A sentence on what each type of event proves, for the events that are a proof by themselves."""
 

@@ -212,9 +212,44 @@ export interface Hold {
   acquiredMs?: number;
 }
 
+/** This and the next three are in `locks.py`, beside that file. */
+export interface TenureSpan {
+  lock: string;
+  member: string;
+  fromMs: number;
+  untilMs?: number;
+  token?: number;
+  /** Absent for a single tenure. */
+  count?: number;
+  expired?: boolean;
+}
+
+export interface LockOutage {
+  lock: string;
+  fromMs: number;
+  untilMs: number;
+  waited?: boolean;
+  ongoing?: boolean;
+}
+
+export interface LockTimeline {
+  sinceMs: number;
+  tenures?: TenureSpan[];
+  outages?: LockOutage[];
+}
+
+export interface LockTotals {
+  accepted?: number;
+  refused?: number;
+  overlaps?: number;
+  longestOutageMs?: number;
+}
+
 export interface Holds extends Timestamped {
   type: "holds";
   holds?: Hold[];
+  timeline?: LockTimeline;
+  totals?: Record<string, LockTotals>;
 }
 
 export interface Clash {

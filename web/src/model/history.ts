@@ -1,10 +1,11 @@
 /** Up to an hour of the lab's history: its state at any time, and the lanes, bands, marks and rates of the timeline. */
 
-import { formatHolder, trackOverlaps } from "./clashes.ts";
+import { trackOverlaps } from "./clashes.ts";
 import type { Overlap } from "./clashes.ts";
 import { TICK_MS } from "./contract.ts";
 import type { Change, Fault, Holds, Load, Mark, Slice, System } from "./contract.ts";
 import type { PastFault } from "./faults.ts";
+import { LockLog } from "./lock-log.ts";
 import { applyChange, EMPTY } from "./state.ts";
 import type { State } from "./state.ts";
 import { groupByWorkload, isUp } from "./workloads.ts";
@@ -17,8 +18,8 @@ export interface Span {
   term?: number;
   reachable: boolean;
   leads: boolean;
-  /** Who holds the lock that this lane is about. */
-  holders?: string[];
+  /** In a lock's lane: who holds it. Empty for many short tenures. */
+  holder?: string;
   /** In a workload's lane: how many of its pods are up, and how many it has. */
   pods?: { up: number; all: number };
 }
@@ -76,8 +77,8 @@ export class History {
   readonly deployedMs = new Map<string, number>();
   /** By system: the workload of each pod that has a lane, also of those that were replaced. */
   readonly pods = new Map<string, Map<string, string>>();
-  /** By system: the names of its locks. */
-  readonly locks = new Map<string, string[]>();
+  /** By system: who held its locks. */
+  readonly locks = new Map<string, LockLog>();
   readonly #slices = new Map<string, { at: number[]; slices: Slice[] }>();
   #blocks: Block[] = [];
   #isEmptyLab = false;
@@ -178,23 +179,10 @@ export class History {
     }
   }
 
-  /** Updates the lane of each lock. A span lasts for as long as the samples show the same holders. */
-  #indexHolds({ id, atMs, holds = [] }: Holds): void {
-    const holdersByLock = new Map<string, string[]>();
-    for (const hold of holds) holdersByLock.set(hold.lock, [...(holdersByLock.get(hold.lock) ?? []), formatHolder(id, hold)].sort());
-    const knownLocks = this.locks.get(id) ?? [];
-    const memberLocks = this.systems.get(id)?.members?.flatMap((member) => member.part ?? []) ?? [];
-    this.locks.set(id, [...new Set([...memberLocks, ...knownLocks, ...holdersByLock.keys()])]);
-    for (const lock of this.locks.get(id) ?? []) {
-      const key = makeLaneKey(id, `lock ${lock}`);
-      const holders = holdersByLock.get(lock) ?? [];
-      let spans = this.lanes.get(key);
-      if (!spans) this.lanes.set(key, (spans = []));
-      const last = spans.at(-1);
-      if (last && last.toMs === undefined && String(last.holders) === String(holders)) continue;
-      closeLastSpan(spans, atMs);
-      if (holders.length) spans.push({ fromMs: atMs, reachable: true, leads: false, holders });
-    }
+  #indexHolds({ id, timeline }: Holds): void {
+    const log = this.locks.get(id) ?? new LockLog();
+    this.locks.set(id, log);
+    if (timeline) log.add(timeline);
   }
 
   #indexFault(fault: Fault): void {
@@ -271,6 +259,7 @@ export class History {
       if (!this.latest.systems.has(id) && !lanes.some((key) => key.startsWith(`${id} `))) this.systems.delete(id);
     }
     for (const id of this.locks.keys()) if (!this.systems.has(id)) this.locks.delete(id);
+    for (const log of this.locks.values()) log.dropBefore(this.firstMs);
     for (const id of this.loads.keys()) {
       if (!this.latest.loads.has(id) && (this.#slices.get(id)?.at.at(-1) ?? 0) < this.firstMs) this.loads.delete(id);
     }

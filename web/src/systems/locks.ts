@@ -1,15 +1,29 @@
-/** Distributed locks: a table that compares them, above the collapsed picture of their pods. */
+/** Distributed locks: their chart and a table that compares them, above the collapsed picture of their pods. */
 
+import { describeFault } from "../model/faults.ts";
+import { formatTime } from "../model/format.ts";
 import { findRecentOverlaps } from "../model/state.ts";
+import { el } from "../ui/dom.ts";
 import { drawBoard } from "./locks/board.ts";
-import { buildLockRows, getPodLabel, tallyMark } from "./locks/model.ts";
+import { drawCharts } from "./locks/chart.ts";
+import { buildCharts, splitIntoEpisodes } from "./locks/chart-model.ts";
+import { buildLockRows, getCurrentHolds, getPodLabel, tallyMark } from "./locks/model.ts";
 import type { Tallies } from "./locks/model.ts";
 import { stripSystemName } from "./picture.ts";
-import type { Picture } from "./picture.ts";
+import type { Picture, Range, Scene } from "./picture.ts";
 
 const MIN_WIDTH_FOR_LONG_NAMES = 640;
-/** The table shows leases to a tenth of a second, and need not be drawn more often. */
-const LEASE_STEP_MS = 100;
+/** In a longer time than this, a lease of two seconds has no room for its token. */
+const MAX_CHART_MS = 20_000;
+/** The share of the chart that is kept free after the present, for the fate of a late write. */
+const MARGIN = 0.16;
+
+/** Returns the timeline's range, or the part of it around the playback position. */
+function chooseRange({ range, atMs }: Scene<Tallies>): Range {
+  if (range.toMs - range.fromMs <= MAX_CHART_MS) return range;
+  const fromMs = Math.max(range.fromMs, Math.min(atMs, range.toMs) - (1 - MARGIN) * MAX_CHART_MS);
+  return { ...range, fromMs, toMs: fromMs + MAX_CHART_MS };
+}
 
 export const locks: Picture<Tallies> = {
   memory: { create: () => new Map(), record: tallyMark },
@@ -21,9 +35,10 @@ export const locks: Picture<Tallies> = {
     return width > MIN_WIDTH_FOR_LONG_NAMES ? label : label.replace("server ", "");
   },
 
-  getAppearance({ state, system, atMs }, member, defaults) {
+  getAppearance(scene, member, defaults) {
+    const { state, system, atMs } = scene;
     const clash = findRecentOverlaps(state, system.id, atMs).flatMap((overlap) => overlap.holders).find((holder) => holder.member === member.name);
-    const held = state.holds.get(system.id)?.holds?.find((hold) => hold.member === member.name) ?? clash;
+    const held = getCurrentHolds(scene, member.part ?? "").find((hold) => hold.member === member.name) ?? clash;
     // The roles and terms of a lock's servers are no part of the comparison.
     if (!held) return member.reachable ? { status: "", crown: false, inside: "", caption: "" } : { inside: "" };
     const caption = `holds ${held.lock}`;
@@ -36,8 +51,24 @@ export const locks: Picture<Tallies> = {
   getAlarms: ({ state, system, atMs }) => findRecentOverlaps(state, system.id, atMs).map(({ lock }) => `Two clients hold ${lock} at once`),
 
   getOverview(scene) {
-    const rows = buildLockRows(scene);
-    const key = JSON.stringify(rows, (name, value: unknown) => (name === "leftMs" ? Math.round(Number(value) / LEASE_STEP_MS) : value));
-    return { key, draw: () => drawBoard(rows) };
+    const { history, system, state, atMs } = scene;
+    const range = chooseRange(scene);
+    // What came before belongs to another system of the same name.
+    const shown = { fromMs: Math.max(range.fromMs, state.goneMs.get(system.id) ?? 0), untilMs: Math.min(atMs, range.toMs) };
+    return {
+      key: JSON.stringify([range, atMs, state.atMs]),
+      draw: () => [drawCharts(buildCharts(history, system, shown), range), ...drawBoard(buildLockRows(scene))],
+    };
+  },
+
+  drawSummary(history, system, zeroMs) {
+    const episodes = splitIntoEpisodes(history, system);
+    return episodes.map((episode, index) => {
+      const { fromMs, untilMs, faults } = episode;
+      const chart = drawCharts(buildCharts(history, system, episode), { fromMs, toMs: untilMs + MARGIN * (untilMs - fromMs), zeroMs });
+      if (episodes.length === 1) return chart;
+      const title = `At ${formatTime(faults[0]?.beganMs ?? fromMs, zeroMs)}: ${faults.map((fault) => describeFault(fault, system)).join("; ")}`;
+      return el("details", { class: "lock-episode paper", open: !index }, el("summary", {}, title), chart);
+    });
   },
 };

@@ -93,6 +93,8 @@ export interface Picture<Memory = undefined> {
   getLegend?(scene: Scene<Memory>): Key[];
   /** Returns HTML that says more at a glance than the members do. It comes first, and the members are collapsed below it. */
   getOverview?(scene: Scene<Memory>): Panel;
+  /** Draws a whole run for the top of its report. */
+  drawSummary?(history: History, system: System, zeroMs: number): HTMLElement[];
   /** The title of the collapsed members below an overview. */
   membersTitle?: string;
   /** Returns panels to draw below the members, as in the lessons. */

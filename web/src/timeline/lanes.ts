@@ -182,9 +182,9 @@ export function drawLanes(context: CanvasRenderingContext2D, rows: Rows, dimensi
         const [left, barWidth] = drawBar(span.fromMs, until, up < all ? colours.candidate : colours.line, 3);
         if (up < all) drawLabel(`${up} of ${formatPods(all)} up`, left, barWidth, colours.page, 600, `${up} of ${all}`, String(up));
         else drawLabel(`${formatPods(all)} up`, left, barWidth, colours.ink, 500, String(all));
-      } else if (span.holders) {
+      } else if (span.holder !== undefined) {
         const [left, barWidth] = drawBar(span.fromMs, until, colours.leader, 3);
-        drawLabel(span.holders.join(" and "), left, barWidth, colours["on-leader"], 600);
+        drawLabel(span.holder, left, barWidth, colours["on-leader"], 600);
       } else if (span.leads) {
         const [left, barWidth] = drawBar(span.fromMs, until, colours.leader, 2);
         const term = span.term === undefined ? [] : [`${leads}, term ${span.term}`, `term ${span.term}`, String(span.term)];

@@ -10,7 +10,7 @@ import { el, getRemPx, setText, setAttribute, renderIfChanged } from "../ui/dom.
 import { measureText } from "../ui/text.ts";
 import { getFreshStartMs } from "../model/event-log.ts";
 import { makeLaneKey, getWorkloadLane } from "../model/history.ts";
-import type { History } from "../model/history.ts";
+import type { History, Span } from "../model/history.ts";
 import { isLarge } from "../model/workloads.ts";
 import { drawLanes, getFaultEndMs, computeHeight, chooseLanes } from "./lanes.ts";
 import type { Lane, Rows } from "./lanes.ts";
@@ -184,7 +184,7 @@ export class Timeline {
     const systems = all.filter((system) => !this.#selectedSystem || system.id === this.#selectedSystem);
     // The elections behind a lock have lanes only if their system is chosen.
     const nested = findParents(systems);
-    const lanes = systems.filter(({ id }) => !nested.has(id)).flatMap((system) => this.#buildLanes(system, sinceMs));
+    const lanes = systems.filter(({ id }) => !nested.has(id)).flatMap((system) => this.#buildLanes(system, sinceMs, firstMs, toMs));
     const ids = new Set(systems.map((system) => system.id));
     return {
       fromMs, toMs, endMs, lanes, labels: (fault) => [this.#describeFault(fault), ...getShortLabels(fault, history.systems.get(fault.system ?? ""))],
@@ -196,7 +196,7 @@ export class Timeline {
   }
 
   /** Returns a lane for each member or, in a system with locks, a lane for each lock and another for its overlaps. */
-  #buildLanes(system: System, sinceMs: number): Lane[] {
+  #buildLanes(system: System, sinceMs: number, fromMs: number, toMs: number): Lane[] {
     const { history } = this;
     const prefix = this.#showsNamespaces ? `${system.namespace}/` : "";
     const isRecent = (stretch: { toMs?: number }): boolean => (stretch.toMs ?? Infinity) >= sinceMs;
@@ -210,9 +210,12 @@ export class Timeline {
       return chooseLanes(podLanes, isLarge(system.members), (workload) => makeLane(workload, getWorkloadLane(workload)));
     }
     if (!locks) return (system.members ?? []).map(({ name }) => ({ ...makeLane(name, name), leads }));
-    return locks.flatMap((lock) => {
+    return [...Map.groupBy(system.members ?? [], (member) => member.part)].flatMap(([lock, members]) => {
+      if (lock === undefined) return [];
       const overlaps = history.overlaps.filter((overlap) => overlap.system === system.id && overlap.lock === lock && isRecent(overlap));
-      const lockLane = makeLane(lock, `lock ${lock}`);
+      const spans = locks.getTenures(lock, fromMs, toMs).map(({ member, count, fromMs: beganMs, untilMs = beganMs }): Span =>
+        ({ fromMs: beganMs, toMs: untilMs, reachable: true, leads: false, holder: count ? "" : (members.find(({ name }) => name === member)?.place ?? "") }));
+      const lockLane = { ...makeLane(lock, `lock ${lock}`), spans };
       return overlaps.length ? [lockLane, { ...lockLane, name: "two holders", spans: [], overlaps }] : [lockLane];
     });
   }

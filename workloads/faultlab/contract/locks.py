@@ -25,6 +25,7 @@ The guard's events, whose facts are in `faultlab.contract.facts.locks`:
 - `OverlapEnded`: one of the two has left, or its lease has run out.
 - `StaleWrite`: a write arrived after a later holder had entered.
 - `Evidence`: follows each `Overlap` and `StaleWrite`.
+- `LeaseExpired`: the lease of a holder ran out before it left, as when it is paused or killed.
 - `LockRecovered`: a client got a lock that had been unavailable. Only clients without a history report that.
 - `HolderReturned`: a client that never left its last tenure, as after a kill, holds the lock again.
 - `TokensRestarted`: a lock's servers have lost their data, and give out low tokens again.
@@ -53,6 +54,7 @@ OVERLAP: Final = "Overlap"
 OVERLAP_ENDED: Final = "OverlapEnded"
 STALE_WRITE: Final = "StaleWrite"
 EVIDENCE: Final = "Evidence"
+LEASE_EXPIRED: Final = "LeaseExpired"
 LOCK_RECOVERED: Final = "LockRecovered"
 HOLDER_RETURNED: Final = "HolderReturned"
 TOKENS_RESTARTED: Final = "TokensRestarted"
@@ -60,6 +62,8 @@ HOLDERS: Final = "holders"
 """The key of the guard's status that has the token of each holder that is inside with a valid lease."""
 LEASES: Final = "leasesLeftMs"
 """The key of the guard's status that has the time left on each current holder's lease."""
+TIMELINE: Final = "timeline"
+"""The key of the guard's status that has the `LockTimeline` of the last seconds."""
 SUPERSEDED: Final = "superseded"
 """The key of the guard's status that lists the pods with a client that is still inside, although a later
 holder has entered."""
@@ -152,6 +156,8 @@ class LockCounts(msgspec.Struct, frozen=True, rename="camel"):
     """The share of the time since the first tenure in which the lock was available; see
     `UNAVAILABLE_AFTER_S`.
     """
+    longest_outage_ms: int | None = None
+    """The longest time that a `LockRecovered` reported."""
 
 
 class GuardedRegister(msgspec.Struct, frozen=True, rename="camel"):

@@ -718,6 +718,12 @@ spec:
                       description: The share of the time in which the lock was available, since the first
                         hold after the guard's last start. It is unavailable whenever a client waits and
                         nobody gets it for more than a second, even if somebody holds it.
+                    longestOutageMs:
+                      minimum: 0
+                      type: integer
+                      description: The longest time for which it was unavailable, in ms. Only a standing
+                        comparison has it.
+                      format: int64
                   required:
                   - type
                   type: object

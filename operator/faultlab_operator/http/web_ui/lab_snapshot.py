@@ -172,7 +172,7 @@ class LabSnapshots:
                 workloads=workloads,
                 machines=self.machines.get(key, {}),
             ),
-            *SYSTEMS[key.kind].display.live_views(format_id(key), 0, views),
+            *SYSTEMS[key.kind].display.live_views(format_id(key), 0, views, obj.get("status") or {}),
         )
 
     def _iter_history_writers(self) -> Iterator[tuple[Key, tuple[str, ...]]]:

@@ -41,6 +41,7 @@ from faultlab_operator.systems.locks.members import (
 from faultlab_operator.systems.locks.report_section import build_report_section, measure_losses_noticed_late
 from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonSpec
 from faultlab_operator.systems.locks.takeover import awaits_next_holder
+from faultlab_operator.systems.locks.timeline import build_timeline
 from faultlab_operator.systems.locks.view import DRAWING, build_holder_views
 
 if TYPE_CHECKING:
@@ -156,6 +157,7 @@ SYSTEM: Final = System(
         live_views=build_holder_views,
         clash=extract_clash,
         missing_marks=infer_missing_ends,
+        lock_timeline=build_timeline,
         proves=PROVES,
         drawing=DRAWING,
     ),

@@ -31,6 +31,7 @@ class Incident(NamedTuple):
 
     time_ns: int
     kind: IncidentKind
+    lock: str
     text: str
 
 
@@ -66,6 +67,7 @@ def describe_overlaps(
         yield Incident(
             second.from_ns,
             IncidentKind.TWO_HOLDERS,
+            two.lock,
             f"{two.lock}: at {format_history_time(second.from_ns)} {second.pod} got the lock although "
             f"{first.pod} had "
             f"held it since {format_history_time(first.from_ns)} and its lease {valid}.{again}",
@@ -91,6 +93,7 @@ def describe_late_writes(
         yield Incident(
             event.time_ns,
             IncidentKind.WRITE_ACCEPTED if accepted else IncidentKind.WRITE_REFUSED,
+            write.lock,
             f"{write.lock}: at {format_history_time(event.time_ns)} a late write from {writer.pod} was "
             f"{_describe_write_effect(writer, write_evidence, accepted=accepted)}. "
             f"The writer got the lock at {format_history_time(writer.from_ns)}; "
@@ -114,6 +117,7 @@ def describe_long_waits(
         yield Incident(
             wait.until_ns,
             IncidentKind.LONG_WAIT,
+            lock,
             f"{lock}: at {format_history_time(wait.until_ns)} a client of {wait.pod} {outcome} after waiting "
             f"{format_history_time(wait.length_ns)}; meanwhile {_describe_holders_during(wait, tenures)}.",
         )

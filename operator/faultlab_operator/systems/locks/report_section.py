@@ -189,7 +189,9 @@ def _iter_general_figures(
 
 def _pick_headline_incidents(incidents: Sequence[Incident]) -> list[Incident]:
     """Returns up to two incidents in order of time, of different kinds if possible, to show the contrast."""
-    first_by_kind = {incident.kind: incident for incident in reversed(incidents)}
+    # Readers come for the argument about Redlock and etcd, so those two represent their kinds.
+    preferred = sorted(incidents, key=lambda incident: incident.lock not in ("redlock", "etcd"))
+    first_by_kind = {incident.kind: incident for incident in reversed(preferred)}
     ranked = sorted(
         incidents, key=lambda incident: (incident is not first_by_kind[incident.kind], incident.kind)
     )

@@ -303,6 +303,11 @@ class BackendStatus(Counts):
         "guard's last start. It is unavailable whenever a client waits and nobody gets it for more than a "
         "second, even if somebody holds it.",
     )
+    longest_outage_ms: int | None = Field(
+        default=None,
+        ge=0,
+        description="The longest time that it was unavailable, in ms. Only a standing comparison has it.",
+    )
 
 
 ByBackend = Annotated[str, Field(max_length=320)]

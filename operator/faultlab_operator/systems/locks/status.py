@@ -10,6 +10,7 @@ import msgspec
 from faultlab.contract.locks import LockCounts, LockersStatus
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView
+from faultlab.contract.web_ui.locks import LockTotals
 from faultlab_operator.children.availability import Needs, require_majority
 from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.kube.conditions import set_condition
@@ -111,8 +112,8 @@ def _build_backend_status(
     """Returns one lock's entry in the status: its counts, and the highest acquire latencies of its client
     pods.
     """
-    counts = msgspec.convert({} if guard is None else guard.shows.get(backend.name, {}), LockCounts)
-    totals, earlier = _accumulate_counts(comparison.status, backend, guard, counts)
+    counts = _get_counts(guard, backend.name)
+    totals, earlier = _accumulate_counts(comparison.status, backend.name, guard, counts)
     lockers = [
         _get_locks_status(views.get(pod))
         for pod in get_locker_names(comparison.metadata.name, backend).values()
@@ -126,6 +127,7 @@ def _build_backend_status(
         stale_refused=totals["stale_refused"],
         before_restart=Counts(**earlier) if earlier.total() else None,
         available_percent=counts.available_percent,
+        longest_outage_ms=_find_longest_outage_ms(comparison.status, backend.name, counts),
         acquire_p50_ms=max(
             (locker.acquire_p50_ms for locker in reporting if locker.acquire_p50_ms is not None), default=None
         ),
@@ -135,14 +137,42 @@ def _build_backend_status(
     )
 
 
+def compute_totals(status: LockComparisonStatus, lock: str, guard: LocksStatus | None) -> LockTotals:
+    """Returns the counters that the next status will have for a lock, given the guard's latest report."""
+    counts = _get_counts(guard, lock)
+    totals, _ = _accumulate_counts(status, lock, guard, counts)
+    return LockTotals(
+        accepted=totals["stale_writes"] - totals["stale_refused"],
+        refused=totals["stale_refused"],
+        overlaps=totals["overlaps"],
+        longest_outage_ms=_find_longest_outage_ms(status, lock, counts),
+    )
+
+
+def _get_counts(guard: LocksStatus | None, lock: str) -> LockCounts:
+    return msgspec.convert({} if guard is None else guard.shows.get(lock, {}), LockCounts)
+
+
+def _find_entry(status: LockComparisonStatus, lock: str) -> BackendStatus | None:
+    return next((entry for entry in status.backends if entry.type == lock), None)
+
+
+def _find_longest_outage_ms(status: LockComparisonStatus, lock: str, counts: LockCounts) -> int | None:
+    """Returns a lock's longest outage, also if that was before the guard's last start."""
+    previous = _find_entry(status, lock)
+    return max(
+        filter(None, (counts.longest_outage_ms, previous and previous.longest_outage_ms)), default=None
+    )
+
+
 def _accumulate_counts(
-    status: LockComparisonStatus, backend: Backend, guard: LocksStatus | None, counts: LockCounts
+    status: LockComparisonStatus, lock: str, guard: LocksStatus | None, counts: LockCounts
 ) -> tuple[Counter[str], Counter[str]]:
     """Returns a lock's total counts, and the part of them that dates from before the guard's last start.
 
     A guard counts from zero at each start, so the previous `status` carries the totals on.
     """
-    previous = next((entry for entry in status.backends if entry.type == backend.name), None)
+    previous = _find_entry(status, lock)
     totals = _to_counter(previous)
     earlier = _to_counter(previous and previous.before_restart)
     current = Counter(

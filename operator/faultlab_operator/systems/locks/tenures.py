@@ -110,14 +110,21 @@ def extract_waits(operations: Sequence[Operation], tenures: Mapping[str, Tenure]
 
 
 def compute_availability(tenures: Mapping[str, Tenure], waits: Sequence[Wait]) -> float:
-    """Returns the share of time outside of stalls, from the first tenure to the end of the last wait.
+    """Returns the share of time outside of stalls, from the first tenure to the end of the last wait."""
+    if not tenures:
+        return 0.0
+    stalled_ns = sum(until_ns - from_ns for from_ns, until_ns in extract_stalls(tenures, waits))
+    first_ns = next(iter(tenures.values())).from_ns
+    return 1 - stalled_ns / max(1, max(wait.until_ns for wait in waits) - first_ns)
+
+
+def extract_stalls(tenures: Mapping[str, Tenure], waits: Sequence[Wait]) -> list[tuple[int, int]]:
+    """Returns the start and end of each stall, in order.
 
     In a stall, somebody waits and nobody gets the lock for longer than UNAVAILABLE_AFTER_S, whether or not it
     is held.
     """
     grants = [tenure.from_ns for tenure in tenures.values()]
-    if not grants:
-        return 0.0
     # Merge overlapping waits into the intervals in which anybody wanted the lock.
     contended: list[tuple[int, int]] = []
     for from_ns, until_ns in sorted((wait.from_ns, wait.until_ns) for wait in waits):
@@ -125,12 +132,12 @@ def compute_availability(tenures: Mapping[str, Tenure], waits: Sequence[Wait]) -
             contended[-1] = contended[-1][0], max(contended[-1][1], until_ns)
         else:
             contended.append((from_ns, until_ns))
-    stalled_ns = 0
+    stalls: list[tuple[int, int]] = []
     for from_ns, until_ns in contended:
         within = grants[bisect_right(grants, from_ns) : bisect_left(grants, until_ns)]
-        gaps = (later - earlier for earlier, later in pairwise([from_ns, *within, until_ns]))
-        stalled_ns += sum(gap for gap in gaps if gap > UNUSUAL_NS)
-    return 1 - stalled_ns / max(1, contended[-1][1] - grants[0])
+        gaps = pairwise([from_ns, *within, until_ns])
+        stalls += [(earlier, later) for earlier, later in gaps if later - earlier > UNUSUAL_NS]
+    return stalls
 
 
 def _is_retry(op: Operation, previous: Operation) -> bool:

@@ -35,7 +35,9 @@ DRAWING: Final = Drawing(
 )
 
 
-def build_live_views(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Spread, ...]:
+def build_live_views(
+    system: str, at_ms: int, views: Mapping[str, MemberView], *_: object
+) -> tuple[Spread, ...]:
     """Returns the load distribution that the directory's leader reports; empty without a leader."""
     view = views.get(find_leader(views) or "")
     if view is None or not isinstance(view.status, ShardsStatus):

@@ -3,14 +3,15 @@
 import { formatNumber, formatCount, formatDuration } from "../../model/format.ts";
 import { el } from "../../ui/dom.ts";
 import type { Lease, LockRow } from "./model.ts";
+import { formatSeconds } from "./notes.ts";
 
 type Content = (Node | string | false | undefined)[];
 
 const drawLine = (text: string, tone?: string): HTMLElement => el("b", { class: tone && `tone-${tone}` }, text);
 const drawRemark = (text: string): HTMLElement => el("small", {}, text);
-const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
-function drawHolders({ holders, lastHolder, hasTwoHolders }: LockRow): Content {
+function drawHolders({ holders, lastHolder, hasTwoHolders, outageCause }: LockRow): Content {
+  if (!holders.length && outageCause !== undefined) return [drawLine("unavailable", "warn"), drawRemark(outageCause)];
   if (!holders.length) return [drawLine("nobody", "plain"), lastHolder && drawRemark(`last: ${lastHolder}`)];
   return holders.map(({ name }) => drawLine(`● ${name}`, hasTwoHolders ? "bad" : "main"));
 }
@@ -37,8 +38,8 @@ function drawTokens({ holders, hasTokens, lastToken }: LockRow): Content {
 }
 
 function drawLateWrites({ accepted, refused, lateWrite, hasTokens }: LockRow): Content {
-  if (!lateWrite) return [drawLine("none", "plain")];
-  const { token, highestToken } = lateWrite;
+  if (!accepted && !refused) return [drawLine("none", "plain")];
+  const { token, highestToken } = lateWrite ?? {};
   if (accepted) {
     const why = hasTokens ? "despite its token" : "no token to check";
     return [drawLine(`✗ ${formatNumber(accepted)} accepted`, "bad"), drawRemark(refused ? `and ${formatNumber(refused)} refused` : why)];
@@ -50,9 +51,13 @@ function drawOverlaps({ overlaps }: LockRow): Content {
   return overlaps ? [drawLine(`✗ ${overlaps === 1 ? "once" : `${formatNumber(overlaps)} times`}`, "bad"), drawRemark("the lock failed")] : [drawLine("never", "plain")];
 }
 
-function drawOutage({ unavailableMs, awayMs }: LockRow): Content {
-  const outage = unavailableMs === undefined ? drawLine("none", "plain") : drawLine(formatSeconds(unavailableMs), "warn");
-  return [outage, awayMs !== undefined && drawRemark(`holder back after ${formatSeconds(awayMs)}`)];
+function drawOutages({ longestOutageMs, unavailableMs, awayMs }: LockRow): Content {
+  if (longestOutageMs === undefined) return [drawLine("none", "plain")];
+  return [
+    drawLine(formatSeconds(longestOutageMs), "warn"),
+    unavailableMs !== undefined && unavailableMs !== longestOutageMs && drawRemark(`the last: ${formatSeconds(unavailableMs)}`),
+    awayMs !== undefined && drawRemark(`holder back after ${formatSeconds(awayMs)}`),
+  ];
 }
 
 type Column = [title: string, draw: (row: LockRow) => Content];
@@ -69,12 +74,11 @@ function drawRow(row: LockRow, columns: readonly Column[]): HTMLElement {
 }
 
 export function drawBoard(rows: readonly LockRow[]): Content {
-  const columns: readonly Column[] = rows[0]?.reportsOutages ? [...COLUMNS, ["Last outage", drawOutage]] : COLUMNS;
+  const columns: readonly Column[] = rows[0]?.reportsOutages ? [...COLUMNS, ["Longest outage", drawOutages]] : COLUMNS;
   const titles = ["Lock", ...columns.map(([title]) => title)];
   return [
     el("table", { class: "lock-board", "aria-label": "The locks side by side" },
       el("thead", {}, el("tr", {}, ...titles.map((title) => el("th", { scope: "col" }, title)))),
       el("tbody", {}, ...rows.map((row) => drawRow(row, columns)))),
-    el("p", { class: "legend" }, "A late write arrives after another client has taken the lock. Only a fencing token lets the storage refuse it."),
   ];
 }

@@ -1,20 +1,15 @@
 /** The lock comparison as one row for each lock: its holders, its fencing token, and what went wrong so far. Pure. */
 
 import type { Hold, Mark, Member } from "../../model/contract.ts";
-import { affectsMember } from "../../model/faults.ts";
-import { getEdges } from "../../model/geometry.ts";
 import { findRecentOverlaps } from "../../model/state.ts";
 import { stripSystemName } from "../picture.ts";
 import type { Scene } from "../picture.ts";
-
-/** `LateWrite` of workloads/faultlab/contract/facts/locks.py. */
-export interface LateWrite {
-  lock: string;
-  writer: string;
-  accepted: boolean;
-  token?: number;
-  highestToken?: number;
-}
+import { describeCauseAt, isServer } from "./causes.ts";
+import type { Lock } from "./causes.ts";
+import { buildFaultBar, listOutages } from "./chart-model.ts";
+import type { LateWrite } from "./chart-model.ts";
+import { getSettings, listLocks, parseDuration } from "./settings.ts";
+import type { Settings } from "./settings.ts";
 
 /** `Recovery` of workloads/faultlab/contract/facts/locks.py. */
 interface Recovery {
@@ -31,21 +26,13 @@ export interface Tally {
   overlaps: number;
   /** How long nobody got the lock, the last time that it was unavailable. */
   unavailableMs?: number;
+  longestOutageMs?: number;
   /** How long a client that died with the lock was away, if one has come back since. */
   awayMs?: number;
 }
 
 /** By the lock's name. */
 export type Tallies = Map<string, Tally>;
-
-/** The fields of a LockComparison's spec that the picture reads. */
-interface Settings {
-  backends?: { type: string; client?: string }[];
-  record?: boolean;
-  lease?: string;
-  workPerHold?: string;
-  holder?: { workPerHold?: string; extend?: boolean };
-}
 
 export interface Lease {
   /** Absent if the lease was renewed at times that a replay does not know. */
@@ -59,6 +46,8 @@ export interface LockRow extends Tally {
   servers: number;
   /** What the active faults do to the lock's pods, such as `holder paused`. */
   faults: string[];
+  /** While the lock is unavailable: why, or empty if that is not known. */
+  outageCause?: string;
   holders: { name: string; token?: number; lease?: Lease }[];
   /** Who held the lock last. */
   lastHolder?: string;
@@ -71,27 +60,23 @@ export interface LockRow extends Tally {
   reportsOutages: boolean;
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
-
-/** Parses a duration such as `1m30s` into milliseconds. */
-function parseDuration(text = ""): number {
-  let totalMs = 0;
-  for (const [, amount, unit = ""] of text.matchAll(/([\d.]+)(ms|s|m|h)/g)) totalMs += Number(amount) * (UNIT_MS[unit] ?? 0);
-  return totalMs;
-}
+/** The guard's report of an outage that goes on may be this old. */
+const MAX_REPORT_AGE_MS = 2500;
+const NO_COUNTS = { accepted: 0, refused: 0, overlaps: 0 };
 
 export function tallyMark(tallies: Tallies, { event, facts, clash }: Mark): void {
   const lateWrite = event === "StaleWrite" ? (facts as LateWrite | undefined) : undefined;
   const recovery = event === "LockRecovered" || event === "HolderReturned" ? (facts as Recovery | undefined) : undefined;
   const lock = event === "Overlap" ? clash?.lock : (lateWrite ?? recovery)?.lock;
   if (lock === undefined) return;
-  const tally = tallies.get(lock) ?? { accepted: 0, refused: 0, overlaps: 0 };
+  const tally = tallies.get(lock) ?? { ...NO_COUNTS };
   tallies.set(lock, tally);
   if (lateWrite) {
     tally[lateWrite.accepted ? "accepted" : "refused"] += 1;
     if (lateWrite.accepted || !tally.accepted) tally.lateWrite = lateWrite;
   } else if (event === "LockRecovered") {
     tally.unavailableMs = recovery?.afterMs;
+    tally.longestOutageMs = Math.max(tally.longestOutageMs ?? 0, recovery?.afterMs ?? 0);
     tally.awayMs = undefined;
   } else if (recovery) {
     tally.awayMs = recovery.afterMs;
@@ -107,27 +92,18 @@ export function getPodLabel(scene: Pick<Scene<unknown>, "system">, { name, part 
   return /^\d+$/.test(rest) ? `server ${rest}` : rest;
 }
 
-function describeFaults(scene: Scene<Tallies>, pods: readonly Member[]): string[] {
-  const effects = new Set<string>();
-  const names = new Set(pods.map((pod) => pod.name));
-  const servers = pods.filter((pod) => pod.place === "server");
-  for (const fault of scene.faults) {
-    if (fault.makes) {
-      const affected = pods.filter((pod) => affectsMember(fault, pod, scene.atMs));
-      if (affected.length) effects.add(`${affected.map((pod) => getPodLabel(scene, pod)).join(", ")}: ${fault.makes}`);
-    }
-    const hitServers = servers.filter((pod) => fault.members?.includes(pod.name)).length;
-    const scope = hitServers && servers.length > 1 ? `${hitServers} of ${servers.length} servers: ` : "";
-    for (const { source, target, state } of getEdges(fault)) {
-      if (names.has(source) || names.has(target)) effects.add(`${scope}links ${state === "slow" ? "degraded" : "cut"}`);
-    }
-  }
-  return [...effects];
+/** Returns why nobody gets the lock now, or undefined if it is available. */
+function describeOutage({ history, atMs }: Scene<Tallies>, lock: Lock): string | undefined {
+  const outage = listOutages(history, lock, { fromMs: atMs - MAX_REPORT_AGE_MS, untilMs: atMs }).find(({ ongoing }) => ongoing);
+  return outage && (describeCauseAt(history, lock, outage.untilMs - 1) ?? "");
 }
 
 /** Returns the current tenures of one lock. An overlap may fall between two samples, so the guard's event supplies its holders. */
-function getCurrentHolds({ state, system, atMs }: Scene<Tallies>, lock: string): Hold[] {
-  const sampled = state.holds.get(system.id)?.holds?.filter((hold) => hold.lock === lock) ?? [];
+export function getCurrentHolds({ state, system, history, atMs }: Scene<Tallies>, lock: string): Hold[] {
+  // A killed holder records no release, so in a replay only the end of its lease ends its tenure.
+  const hasExpired = ({ member, acquiredMs }: Hold): boolean => acquiredMs !== undefined && !!history.locks.get(system.id)?.getTenures(lock, acquiredMs, acquiredMs)
+    .some((tenure) => tenure.member === member && tenure.expired && (tenure.untilMs ?? atMs) < atMs);
+  const sampled = state.holds.get(system.id)?.holds?.filter((hold) => hold.lock === lock && !hasExpired(hold)) ?? [];
   const clash = findRecentOverlaps(state, system.id, atMs).find((overlap) => overlap.lock === lock);
   if (!clash) return sampled;
   return clash.holders.map((holder) => sampled.find((hold) => hold.member === holder.member && hold.client === holder.client) ?? holder);
@@ -147,29 +123,29 @@ function getLease({ state, system, members, atMs }: Scene<Tallies>, hold: Hold, 
   return workMs > leaseMs || leftMs < 0 ? {} : { leftMs: Math.min(leftMs, leaseMs), estimated: true };
 }
 
-/** Returns a row for each lock. Members that belong to no lock, such as the guard, are in no row. */
+/** Returns a row for each lock. */
 export function buildLockRows(scene: Scene<Tallies>): LockRow[] {
-  const { state, system, members, memory, atMs } = scene;
-  const settings: Settings = system.drawing?.settings ?? {};
+  const { state, system, members, memory, faults, atMs } = scene;
+  const settings = getSettings(system);
   const getClientName = ({ member, client }: Hold): string =>
     members.find(({ name }) => name === member)?.place === "holder" ? "holder" : `client ${client}`;
-  const locks = new Set(members.flatMap((member) => member.part ?? []));
-  return [...locks].map((lock) => {
-    const pods = members.filter((member) => member.part === lock);
-    const backend = settings.backends?.find(({ type, client }) => (client ?? type) === lock);
-    const last = state.lastHolds.get(system.id)?.[lock];
+  return listLocks(system).map((lock, index) => {
+    const last = state.lastHolds.get(system.id)?.[lock.name];
+    // Live, the page has only the latest events, so the operator counts. A replay has all of them.
+    const totals = state.holds.get(system.id)?.totals?.[lock.name];
     return {
-      lock, accepted: 0, refused: 0, overlaps: 0, ...memory.get(lock),
-      servers: pods.filter((pod) => pod.place === "server").length,
-      faults: describeFaults(scene, pods),
-      holders: getCurrentHolds(scene, lock).map((hold) => ({ name: getClientName(hold), token: hold.token, lease: getLease(scene, hold, settings) })),
+      lock: lock.name, ...NO_COUNTS, ...memory.get(lock.name), ...(totals && { ...NO_COUNTS, ...totals }),
+      servers: lock.pods.filter(isServer).length,
+      faults: faults.flatMap((fault) => buildFaultBar(lock, fault, atMs) ?? []).map(({ subject, effect }) => `${subject} ${effect}`),
+      outageCause: describeOutage(scene, lock),
+      holders: getCurrentHolds(scene, lock.name).map((hold) => ({ name: getClientName(hold), token: hold.token, lease: getLease(scene, hold, settings) })),
       lastHolder: last && getClientName(last),
       lastToken: last?.token,
       // The libraries' locks give out no token, even on etcd.
-      hasTokens: last ? last.token !== undefined : !backend?.client && ["etcd", "raft"].includes(backend?.type ?? ""),
+      hasTokens: last ? last.token !== undefined : !settings.backends?.[index]?.client && ["etcd", "raft"].includes(lock.type),
       leaseMs: parseDuration(settings.lease),
       reportsOutages: settings.record === false,
-      hasTwoHolders: findRecentOverlaps(state, system.id, atMs).some((overlap) => overlap.lock === lock),
+      hasTwoHolders: findRecentOverlaps(state, system.id, atMs).some((overlap) => overlap.lock === lock.name),
     };
   });
 }

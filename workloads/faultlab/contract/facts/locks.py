@@ -4,6 +4,7 @@ from faultlab.contract.facts import Facts
 from faultlab.contract.locks import (
     EVIDENCE,
     HOLDER_RETURNED,
+    LEASE_EXPIRED,
     LOCK_RECOVERED,
     OVERLAP,
     OVERLAP_ENDED,
@@ -38,6 +39,16 @@ class LateWrite(Facts, frozen=True):
     """The writer's fencing token; None if the lock has none, or if not measured."""
     highest_token: int | None = None
     """The highest token that the guard had seen by then."""
+
+
+class LeaseExpiry(Facts, frozen=True):
+    """A holder's lease ran out before it left."""
+
+    EVENTS = (LEASE_EXPIRED,)
+    lock: str
+    tenure: str
+    ago_ms: int
+    """How long before this event."""
 
 
 class Recovery(Facts, frozen=True):

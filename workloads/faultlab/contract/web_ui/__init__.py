@@ -43,6 +43,7 @@ from faultlab.contract.web_ui.actions import Done as Done
 from faultlab.contract.web_ui.actions import Order as Order
 from faultlab.contract.web_ui.document import Document
 from faultlab.contract.web_ui.drawing import Drawing
+from faultlab.contract.web_ui.locks import LockTimeline, LockTotals
 
 TOKEN_HEADER = "X-Faultlab-Token"
 """The header in which programs send the lab's token."""
@@ -348,6 +349,10 @@ class Holds(Document, frozen=True, tag="holds", tag_field="type"):
     id: str
     """The system's id."""
     holds: tuple[Hold, ...] = ()
+    timeline: LockTimeline | None = None
+    """Live, the last seconds. A replay has its whole timeline in its first `Holds`."""
+    totals: dict[str, LockTotals] = msgspec.field(default_factory=dict)
+    """Live only, by lock: a page has only the latest marks, whereas a replay has all of them."""
 
 
 class Clash(Document, frozen=True):

@@ -211,7 +211,7 @@ def test_the_page_shows_the_holders_that_the_guard_sees() -> None:
         LocksStatus(system="guard", member="guard", shows={"etcd": seen}),
     )
     (holder_view,) = build_holder_views(
-        "id", 0, {status.member: MemberView(status.member, True, status) for status in statuses}
+        "id", 0, {status.member: MemberView(status.member, True, status) for status in statuses}, {}
     )
     assert holder_view.holds == (Hold("etcd", "clients", 2, 4, lease_left_ms=1200),)
 

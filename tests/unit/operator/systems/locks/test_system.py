@@ -10,6 +10,7 @@ import pytest
 from faultlab.contract.locks import LockersConfig
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.run import MemberView, RunEvent
+from faultlab.contract.web_ui.locks import LockTotals
 from faultlab.history.operations import Operation
 from faultlab.locks import locker
 from faultlab_operator.core import Key
@@ -23,6 +24,7 @@ from faultlab_operator.systems.locks.events import LockEventPublisher
 from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonStatus
 from faultlab_operator.systems.locks.status import LocksStatus, build_comparison_status
 from faultlab_operator.systems.locks.throughput import find_common_window, measure_throughput
+from faultlab_operator.systems.locks.view import build_holder_views
 
 from tests.support.sentences import Mentioning
 
@@ -129,6 +131,18 @@ def test_the_counters_go_on_across_restarts_of_the_guard_and_of_the_operator() -
     reports = [("a", 10), (None, 0), ("a", 12), ("b", 0), ("b", 3), (None, 0), ("b", 4), ("c", 20)]
     holds = [report(made, started_at, holds=count).backends[0].holds for started_at, count in reports]
     assert holds == [10, 10, 12, 12, 15, 15, 16, 36]
+
+
+def test_the_page_has_the_totals_of_the_status_also_after_a_restart_of_the_guard() -> None:
+    made = comparison(backends=[{"type": "etcd"}], record=False)
+    report(made, "a", staleAccepted=3, staleRefused=2, overlaps=1, longestOutageMs=10_200)
+    counts = {"staleAccepted": 1, "staleRefused": 1, "longestOutageMs": 1900}
+    guard = LocksStatus(system="guard", member="cmp-guard-0", started_at="b", shows={"etcd": counts})
+    views = {guard.member: MemberView(guard.member, True, guard)}
+    (holds,) = build_holder_views("id", 0, views, made.status.wire())
+    assert holds.totals == {"etcd": LockTotals(accepted=1, refused=3, overlaps=1, longest_outage_ms=10_200)}
+    (entry,) = report(made, "b", **counts).backends
+    assert (entry.stale_writes, entry.stale_refused, entry.longest_outage_ms) == (4, 3, 10_200)
 
 
 @pytest.mark.parametrize(("counts", "expected"), [((105, 110), [105, 110]), ((0, 5), [100, 105])])

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from faultlab.contract.facts import facts_of
-from faultlab.contract.facts.locks import LateWrite, Recovery
+from faultlab.contract.facts.locks import LateWrite, LeaseExpiry, Recovery
 from faultlab.contract.locks import Contents, GuardedRegister, LockCounts
 from faultlab.runtime.hosted.protocol import Answer, Event, MemberContext, Request
 from faultlab.systems.locks.critical_section import protocol
@@ -183,7 +183,7 @@ def test_an_overlap_ends_when_either_holder_leaves_or_its_lease_runs_out(leaves:
         section.now += 0.5
     section.guard.tick()
     section.ask("CLOCK")
-    assert section.events == ["Overlap", "Evidence", "OverlapEnded"]
+    assert section.events == ["Overlap", "Evidence", *([] if leaves else ["LeaseExpired"]), "OverlapEnded"]
     assert list(section.guard.status_fields["x"]["holders"]) == ["a" if leaves == "b" else "b"]
 
 
@@ -244,6 +244,56 @@ def test_a_killed_holder_makes_the_lock_unavailable_and_then_returns() -> None:
     assert section.last_event.facts == Recovery("redlock", 2500)
     section.guard.tick()
     assert section.guard.status_fields["redlock"]["superseded"] == []
+
+
+def test_the_longest_outage_outlasts_a_shorter_one() -> None:
+    section = Section()
+    for number, wait_s in enumerate((0, 10, 2)):
+        section.now += wait_s
+        section.enter("x", f"a/0-{number}")
+        section.ask("WAITED", "x", f"a/0-{number}", str(wait_s * 1000))
+        section.ask("LEAVE", "x", f"a/0-{number}")
+    assert section.counts("x").longest_outage_ms == 10_000
+
+
+def test_the_timeline_has_a_dead_holders_lease_the_outage_and_the_turns_after_it() -> None:
+    section = Section()
+
+    def read_timeline() -> tuple[list[tuple[object, ...]], list[tuple[object, ...]]]:
+        section.guard.tick()
+        timeline = section.guard.status_fields["x"]["timeline"]
+        return (
+            [(s.member, s.until_ms - s.from_ms, s.token, s.count, s.expired) for s in timeline.tenures],
+            [
+                (outage.until_ms - outage.from_ms, outage.waited, outage.ongoing)
+                for outage in timeline.outages
+            ],
+        )
+
+    section.enter("x", "holder/0-1", "7")
+    section.now += 1.5
+    assert read_timeline() == ([("holder", 1000, 7, 1, True)], [(1500, False, True)])
+    for number in range(4):
+        section.enter("x", f"clients/0-{number}", str(8 + number))
+        if not number:
+            section.ask("WAITED", "x", "clients/0-0", "1200")
+        section.now += 0.125
+        section.ask("LEAVE", "x", f"clients/0-{number}")
+    assert read_timeline() == (
+        [("clients", 500, 8, 4, False), ("holder", 1000, 7, 1, True)],
+        [(1200, True, False)],
+    )
+    section.now += 6
+    assert read_timeline() == ([], [(6125, False, True)])
+
+
+def test_a_lease_that_runs_out_is_reported_once() -> None:
+    section = Section()
+    section.enter("x", "holder/0-1")
+    for _ in range(4):
+        section.now += 0.75
+        section.guard.tick()
+    assert [event.facts for event in section.guard.ready().events] == [LeaseExpiry("x", "holder/0-1", 500)]
 
 
 def test_a_restarted_client_does_not_overlap_with_itself() -> None:

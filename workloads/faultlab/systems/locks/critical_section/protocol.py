@@ -22,17 +22,19 @@ from typing import Any, Final
 import msgspec
 
 from faultlab.contract.facts import Facts
-from faultlab.contract.facts.locks import GuardEvidence, LateWrite, Recovery, TwoHolders
+from faultlab.contract.facts.locks import GuardEvidence, LateWrite, LeaseExpiry, Recovery, TwoHolders
 from faultlab.contract.locks import (
     EVIDENCE,
     HOLDER_RETURNED,
     HOLDERS,
+    LEASE_EXPIRED,
     LEASES,
     LOCK_RECOVERED,
     OVERLAP,
     OVERLAP_ENDED,
     STALE_WRITE,
     SUPERSEDED,
+    TIMELINE,
     TOKENS_RESTARTED,
     UNAVAILABLE_AFTER_S,
     Contents,
@@ -40,7 +42,9 @@ from faultlab.contract.locks import (
     LockCounts,
     parse_tenure_owner,
 )
+from faultlab.contract.web_ui.locks import LockTimeline, TenureSpan
 from faultlab.runtime.hosted.protocol import Answer, Event, MemberContext, Message, ProtocolRole, Request
+from faultlab.systems.locks.critical_section.recent import RecentActivity
 
 MAX_LOCKS: Final = 64
 MAX_TENURES: Final = 10_000
@@ -66,6 +70,7 @@ class Tenure(msgspec.Struct):
     entered_ms: int = 0
     gap_ms: int = 0
     """The time since the previous tenure of any client began."""
+    is_expiry_reported: bool = False
 
 
 class Register:
@@ -88,9 +93,12 @@ class Register:
 
 
 class Section:
-    """The state that one lock protects."""
+    """The state that one lock protects. `epoch_ms` is the Unix time at which the guard's clock was 0."""
 
-    def __init__(self) -> None:
+    def __init__(self, lock: str, epoch_ms: int) -> None:
+        self._lock = lock
+        self._epoch_ms = epoch_ms
+        self.recent = RecentActivity(lock)
         self.tenures: dict[str, Tenure] = {}
         self.inside: dict[str, Tenure] = {}
         """The tenures that have not left."""
@@ -118,6 +126,7 @@ class Section:
         gap_ms = now_ms - self._last_entered_ms
         self._unavailable_ms += _count_as_unavailable(gap_ms)
         self._last_entered_ms = now_ms
+        self.recent.add_entrance(self._epoch_ms + now_ms)
         if until_ms > now_ms or (token or 0) > self.highest_token:
             self.entered += 1
             self.newest = name
@@ -127,6 +136,29 @@ class Section:
         _drop_oldest(self.tenures)
         _drop_oldest(self.inside)
         _drop_oldest(self.latest)
+
+    def end_tenure(self, name: str, now_ms: int) -> bool:
+        """Records that a client has left, and returns whether it was inside."""
+        tenure = self.inside.pop(name, None)
+        if tenure is not None:
+            self.recent.add_tenure(self._build_span(tenure, now_ms))
+        return tenure is not None
+
+    def build_timeline(self, now_ms: int) -> LockTimeline:
+        """Returns the tenures and outages of the last seconds."""
+        inside = (self._build_span(tenure, now_ms) for tenure in self.inside.values())
+        return self.recent.build_timeline(inside, self._epoch_ms + now_ms)
+
+    def _build_span(self, tenure: Tenure, now_ms: int) -> TenureSpan:
+        """Returns a tenure's span up to now, or up to the end of its lease."""
+        return TenureSpan(
+            self._lock,
+            parse_tenure_owner(tenure.name)[0],
+            self._epoch_ms + tenure.entered_ms,
+            self._epoch_ms + min(now_ms, tenure.until_ms),
+            tenure.token,
+            expired=tenure.until_ms <= now_ms,
+        )
 
     def get_tenure(self, name: str) -> Tenure:
         """Returns a tenure by its name. Raises ValueError if the guard does not know it."""
@@ -185,6 +217,7 @@ class Guard(ProtocolRole[NoState]):
     ) -> None:
         super().__init__(context, durable)
         self._now = now
+        self._epoch_ms = time.time_ns() // 1_000_000 - self._now_ms
         self._sections: dict[str, Section] = {}
 
     def step(self, message: Message) -> None:
@@ -206,11 +239,23 @@ class Guard(ProtocolRole[NoState]):
                 HOLDERS: section.holders(now_ms),
                 LEASES: section.leases_left_ms(now_ms),
                 SUPERSEDED: section.list_superseded_pods(),
+                TIMELINE: section.build_timeline(now_ms),
             }
             for lock, section in self._sections.items()
         }
         for lock, section in self._sections.items():
+            self._report_expiries(lock, section, now_ms)
             self._end_overlaps(lock, section)
+
+    def _report_expiries(self, lock: str, section: Section, now_ms: int) -> None:
+        """Emits an event for each lease that has just run out. A killed holder cannot record that itself."""
+        for tenure in section.inside.values():
+            has_expired = tenure.entered_ms < tenure.until_ms <= now_ms
+            if has_expired and not tenure.is_expiry_reported:
+                expiry = LeaseExpiry(lock, tenure.name, now_ms - tenure.until_ms)
+                sentence = f"sees that the lease of {tenure.name} has run out"
+                self.emit(LEASE_EXPIRED, sentence, weight="detail", facts=expiry)
+            tenure.is_expiry_reported = has_expired
 
     @property
     def numbers(self) -> dict[str, tuple[str, str, dict[str, int]]]:
@@ -246,25 +291,27 @@ class Guard(ProtocolRole[NoState]):
         if command == "COUNTS":
             return msgspec.json.encode(self._collect_counts())
         if command == "CONTENTS":
-            section = self._sections.get(args[0]) or Section()
+            section = self._sections.get(args[0]) or Section(args[0], self._epoch_ms)
             return msgspec.json.encode(Contents(section.open.snapshot(), section.fenced.snapshot()))
         lock, name, *rest = args
-        if lock not in self._sections and len(self._sections) >= MAX_LOCKS:
-            raise ValueError(f"a guard has {MAX_LOCKS} locks at most")
-        section = self._sections.setdefault(lock, Section())
+        if lock not in self._sections:
+            if len(self._sections) >= MAX_LOCKS:
+                raise ValueError(f"a guard has {MAX_LOCKS} locks at most")
+            self._sections[lock] = Section(lock, self._epoch_ms)
+        section = self._sections[lock]
         if command == "ENTER":
             token, until_ms = rest
             return self._enter(lock, section, name, int(token) if token else None, int(until_ms))
         if command == "WRITE":
             return self._write(lock, section, name, rest[0])
         if command == "WAITED":
-            self._report_recovery(lock, min(int(rest[0]), section.get_tenure(name).gap_ms))
+            self._report_recovery(lock, section, min(int(rest[0]), section.get_tenure(name).gap_ms))
             return "+OK"
         if command == "EXTEND":
             if name in section.inside:
                 section.inside[name].until_ms = int(rest[0])
             return "+OK"
-        section.inside.pop(name, None)
+        section.end_tenure(name, self._now_ms)
         self._end_overlaps(lock, section)
         return "+OK"
 
@@ -291,9 +338,12 @@ class Guard(ProtocolRole[NoState]):
         """Emits an event about a lock. Unlike `emit`, it does not put the guard's name first."""
         self._events.append(Event(type=event, message=message, facts=facts))
 
-    def _report_recovery(self, lock: str, unavailable_ms: int) -> None:
+    def _report_recovery(self, lock: str, section: Section, unavailable_ms: int) -> None:
         """Emits an event if nobody got the lock for long enough that it counts as unavailable."""
         if _count_as_unavailable(unavailable_ms):
+            section.recent.confirm_outage(unavailable_ms)
+            longest_ms = max(unavailable_ms, section.counts.longest_outage_ms or 0)
+            section.counts = msgspec.structs.replace(section.counts, longest_outage_ms=longest_ms)
             message = (
                 f"the {lock} lock is available again: nobody could get it for {unavailable_ms / 1000:.1f} s"
             )
@@ -309,7 +359,7 @@ class Guard(ProtocolRole[NoState]):
         previous = section.latest.get((pod, client))
         if previous is None:
             return
-        if section.inside.pop(previous.name, None) is not None:
+        if section.end_tenure(previous.name, self._now_ms):
             away_ms = self._now_ms - previous.entered_ms
             message = f"{pod} is back after {away_ms / 1000:.1f} s, and has the lock again"
             self._announce(HOLDER_RETURNED, message, Recovery(lock, away_ms))
