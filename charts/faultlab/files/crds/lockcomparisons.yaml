@@ -721,8 +721,8 @@ spec:
                     longestOutageMs:
                       minimum: 0
                       type: integer
-                      description: The longest time for which it was unavailable, in ms. Only a standing
-                        comparison has it.
+                      description: The longest time that it was unavailable, in ms. Only a standing comparison
+                        has it.
                       format: int64
                   required:
                   - type

@@ -160,9 +160,8 @@ def _find_entry(status: LockComparisonStatus, lock: str) -> BackendStatus | None
 def _find_longest_outage_ms(status: LockComparisonStatus, lock: str, counts: LockCounts) -> int | None:
     """Returns a lock's longest outage, also if that was before the guard's last start."""
     previous = _find_entry(status, lock)
-    return max(
-        filter(None, (counts.longest_outage_ms, previous and previous.longest_outage_ms)), default=None
-    )
+    earlier_ms = previous.longest_outage_ms if previous else None
+    return max(counts.longest_outage_ms or 0, earlier_ms or 0) or None
 
 
 def _accumulate_counts(

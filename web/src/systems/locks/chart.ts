@@ -16,7 +16,7 @@ const LABEL_WIDTHS = [2, 3, 4, 5, 6, 7, 8, 10, 12, 14, 16, 18, 21, 25, 30];
 const LABEL_PADDING_EM = 0.6;
 const BOLD_KINDS = /^(held|fault|remark|fate)/;
 const TICK_STEPS_MS = [500, 1000, 2000, 5000, 10_000, 30_000, 60_000, 300_000, 900_000, 3_600_000];
-const MAX_TICKS = 10;
+const MAX_TICKS = 8;
 /** The smallest share of the axis between two tenures of a lane that are both drawn, and between two late writes. */
 const MIN_TENURE_DISTANCE = 0.002;
 const MIN_WRITE_DISTANCE = 0.03;
@@ -130,12 +130,10 @@ function drawAxis(range: Range): HTMLElement {
   const { fromMs, toMs, zeroMs } = range;
   const stepMs = TICK_STEPS_MS.find((step) => (toMs - fromMs) / step <= MAX_TICKS) ?? toMs - fromMs;
   const ticks: HTMLElement[] = [];
-  for (let index = Math.ceil((fromMs - zeroMs) / stepMs); zeroMs + (index + 0.5) * stepMs < toMs; index++) {
+  for (let index = Math.ceil((fromMs - zeroMs) / stepMs); zeroMs + index * stepMs < toMs; index++) {
     const atMs = zeroMs + index * stepMs;
-    // A phone shows only every other one.
-    const tick = drawBox(range, index % 2 ? "tick odd" : "tick", { fromMs: atMs, untilMs: atMs });
-    tick.append(formatTime(atMs, zeroMs, stepMs < 1000 ? 1 : 0));
-    ticks.push(tick);
+    // A phone shows only every other tick, so a label may take two steps.
+    ticks.push(drawBox(range, index % 2 ? "tick odd" : "tick", { fromMs: atMs, untilMs: atMs + 2 * stepMs }, formatTime(atMs, zeroMs, stepMs < 1000 ? 1 : 0)));
   }
   return el("div", { class: "lock time" }, el("div", { class: "lanes" }, ...drawLane("", ticks)));
 }
