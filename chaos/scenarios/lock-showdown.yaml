@@ -8,9 +8,9 @@ metadata:
 spec:
   title: Eight faults, four locks, one table
   description: >
-    Each lock meets the same faults: first in its holder, and then in its servers. A lock fails in two ways. It may have
-    two holders at once, or a former holder may write late, which only a fencing token lets the storage refuse.
-    Otherwise a fault only costs time.
+    Each lock meets the same faults, in its holder and in its servers. A lock fails in two ways. It may have two holders
+    at once, or a former holder may write late, which only a fencing token lets the storage refuse. Otherwise a fault
+    only costs time.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: LockComparison
@@ -40,57 +40,57 @@ spec:
         kind: NetworkPartition
         spec: {topology: {type: isolate, with: {role: holder}, towards: {role: server}}, duration: 14s}
 
-    - at: 38s
+    - at: 41s
       title: the holder is killed
       fault:
         kind: ProcessFault
         spec: {target: {role: holder}, action: kill, when: beforeWrite, duration: 4s}
 
-    - at: 53s
-      title: a minority of the servers is cut off
-      fault:
-        kind: NetworkPartition
-        spec: {topology: {type: isolate, with: {role: minority}}, duration: 6s}
-
-    - at: 68s
-      title: a majority of the servers is cut off
-      fault:
-        kind: NetworkPartition
-        spec: {topology: {type: isolate, with: {role: majority}}, duration: 6s}
-
     # As in redlock-forgets: the holder has its lock on a bare majority, and one server of that majority restarts.
-    - at: 90s
+    - at: 56s
       title: a server restarts, empty unless it has a disk
       fault:
         kind: NetworkPartition
         spec: {topology: {type: isolate, with: {role: holder}, towards: {role: minority}}, duration: 20s}
-    - at: 101s
+    - at: 67s
       fault:
         kind: ProcessFault
         spec: {target: {role: holder}, action: pause, when: beforeWrite, duration: 10s, restartAfter: 7s}
-    - at: 101100ms
+    - at: 67100ms
       fault:
         kind: ProcessFault
         spec: {target: {role: firstServer}, action: kill, duration: 200ms}
 
     # TCP may deliver a request from the start of that cut 26 s later, and it then takes the lock for one lease.
-    - at: 127s
+    - at: 93s
       title: the servers' clocks jump an hour ahead
       fault:
         kind: ProcessFault
         spec: {target: {role: holder}, action: pause, when: beforeWrite, duration: 10s, restartAfter: 7s}
     # The clocks stay ahead to the end: to set them back would be another fault. One fault shifts at most 16 clocks.
-    - at: 127100ms
-      fault: {kind: ClockFault, spec: {target: {role: majority}, jump: 1h, duration: 26s}}
-    - at: 127100ms
-      fault: {kind: ClockFault, spec: {target: {role: minority}, jump: 1h, duration: 26s}}
+    - at: 93100ms
+      fault: {kind: ClockFault, spec: {target: {role: majority}, jump: 1h, duration: 64s}}
+    - at: 93100ms
+      fault: {kind: ClockFault, spec: {target: {role: minority}, jump: 1h, duration: 64s}}
 
-    # This comes last, because a lock that was left half taken may never be free again.
-    - at: 138s
+    # From here on a lock may be left half taken, and never be free again. So no later fault waits for a holder.
+    - at: 104s
       title: the holder is killed inside acquire
       fault:
         kind: ProcessFault
         spec: {target: {role: holder}, action: kill, when: insideAcquire, duration: 5s}
+
+    - at: 119s
+      title: a minority of the servers is cut off
+      fault:
+        kind: NetworkPartition
+        spec: {topology: {type: isolate, with: {role: minority}}, duration: 6s}
+
+    - at: 132s
+      title: a majority of the servers is cut off
+      fault:
+        kind: NetworkPartition
+        spec: {topology: {type: isolate, with: {role: majority}}, duration: 6s}
   settle: 2s
   expect:
     - {anomaly: mutualExclusionViolated, of: redis}

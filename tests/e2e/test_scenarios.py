@@ -106,7 +106,7 @@ def _minority_waits(verdict: dict[str, Any]) -> None:
 
 
 def _safety_of_each_lock(verdict: dict[str, Any]) -> None:
-    """Rows 1, 6 and 7 are the pause, the restart and the clocks."""
+    """Rows 1, 4 and 5 are the pause, the restart and the clocks."""
     found = {}
     for part in verdict["parts"]:
         cells = list(enumerate(part["lock"]["faults"], start=1))
@@ -114,10 +114,10 @@ def _safety_of_each_lock(verdict: dict[str, Any]) -> None:
         counts = ("overlaps", "lateWritesAccepted", "lateWritesRefused")
         found[part["name"]] = [[row for row, cell in cells if cell[count]] for count in counts]
     assert found == {
-        "redis": [[6, 7], [1, 6, 7], []],
-        "redlock": [[6, 7], [1, 6, 7], []],
+        "redis": [[4, 5], [1, 4, 5], []],
+        "redlock": [[4, 5], [1, 4, 5], []],
         "etcd": [[], [], [1]],
-        "raft": [[7], [], [1, 7]],
+        "raft": [[5], [], [1, 5]],
     }
 
 

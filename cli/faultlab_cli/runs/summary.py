@@ -47,6 +47,8 @@ MARKS: Final[dict[CheckState, tuple[str, str]]] = {
 }
 MAX_REQUESTS_SHOWN = 5
 """How many of the requests that prove a violation are shown. The report and verdict.json have more."""
+CLAUSE_WIDTH: Final = 16
+"""The narrowest column of clauses, with its padding. Further columns are printed below."""
 BLOCKS: Final = "▁▂▃▄▅▆▇█"
 ZERO_BLOCK: Final = "·"
 UNKNOWN_BLOCK: Final = " "
@@ -117,10 +119,14 @@ def print_verdict(
 
 def print_table(console: Console, record: TableRecord) -> None:
     """Prints a table with its title and its notes."""
-    rendered = _build_table(record.heads, record.rows, console.width)
-    if record.notes:  # Such a table has clauses in its cells, which wrap.
-        rendered.leading = 1
-    console.print(Text(f"  {record.title}", style="italic"), rendered)
+    console.print(Text(f"  {record.title}", style="italic"))
+    # A table with notes has clauses in its cells. They wrap, and so need wide columns and room between rows.
+    at_once = max(1, console.width // CLAUSE_WIDTH - 1) if record.notes else len(record.heads)
+    for first in range(1, max(2, len(record.heads)), at_once):
+        heads, *rows = ((cells[0], *cells[first : first + at_once]) for cells in (record.heads, *record.rows))
+        rendered = _build_table(heads, rows, console.width)
+        rendered.leading = int(bool(record.notes))
+        console.print(rendered)
     for note in record.notes:
         console.print(Padding.indent(Text(note), 2))
 

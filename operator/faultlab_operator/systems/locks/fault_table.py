@@ -1,5 +1,6 @@
 """The table with a row for each fault and a column for each lock, and what each lock is safe for. Pure."""
 
+import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -13,6 +14,8 @@ from faultlab.text import join_names
 from faultlab_operator.common.formatting import format_history_time
 from faultlab_operator.common.times import NS_PER_MS, parse_time
 from faultlab_operator.systems.contract import SystemRun
+from faultlab_operator.systems.locks.members import build_placements
+from faultlab_operator.systems.locks.resource import LockComparisonSpec
 from faultlab_operator.systems.locks.tenures import UNUSUAL_NS, Tenure
 
 TITLE: Final = "Each fault on each lock"
@@ -28,7 +31,7 @@ class Row(NamedTuple):
     """Whether all of the row's faults were seen to take effect; if it has a title, also all at once."""
     start_ns: int
     end_ns: int
-    """The start of the next row, or of the last attempt to get a lock."""
+    """The start of the next row, or the end of the history."""
 
 
 def group_faults(run: SystemRun) -> list[Row]:
@@ -53,7 +56,7 @@ def group_faults(run: SystemRun) -> list[Row]:
             groups[-1][1].append(name)
             healed_ns = max(healed_ns, end_ns)
         groups = groups if len(groups) > 1 else []
-    last_ns = max((op.start for op in run.operations if op.f == "acquire"), default=0)
+    last_ns = max((op.completed or op.start for op in run.operations), default=0)
     starts_ns = [
         min((windows[name][0] for name in names if name in windows), default=last_ns) for _, names in groups
     ]
@@ -71,53 +74,49 @@ def group_faults(run: SystemRun) -> list[Row]:
     return rows
 
 
-def measure_cell(
-    row: Row,
-    members: Collection[str],
-    tenures: Collection[Tenure],
-    events: Sequence[RunEvent],
-    complete_until_ns: float,
-) -> LockCell:
-    """Returns what happened to one lock in a row.
-
-    `members` are the pods on which the lock depends, `events` are the guard's about it, and its history lacks
-    nothing before `complete_until_ns`.
-    """
-    within = [event for event in events if row.start_ns <= (event.time_ns or 0) < row.end_ns]
-    late = [write.accepted for _, write in with_facts(within, LateWrite)]
-    outages_ns = _measure_outages_ns(row, tenures)
-    longest_ns = max(outages_ns)
-    cell = LockCell(
-        row.title,
-        "tested",
-        overlaps=sum(event.type == OVERLAP for event in within),
-        late_writes_accepted=late.count(True),
-        late_writes_refused=late.count(False),
-        unavailable_ms=longest_ns / NS_PER_MS if longest_ns > UNUSUAL_NS else 0.0,
-        recovered=outages_ns[-1] <= UNUSUAL_NS or any(tenure.from_ns >= row.end_ns for tenure in tenures),
+def measure_column(
+    rows: Sequence[Row], run: SystemRun, lock: str, tenures: Collection[Tenure], events: Sequence[RunEvent]
+) -> tuple[LockCell, ...]:
+    """Returns what happened to one lock in each row. `events` are the guard's about that lock."""
+    places = build_placements(run.name, LockComparisonSpec.model_validate(run.settings).backends)
+    members = {pod for pod, place in places.items() if place.part in (lock, None)}
+    complete_until_ns = min((gap.time_ns for gap in run.gaps if gap.pod in members), default=math.inf)
+    wanted_until_ns = max(
+        (op.start for op in run.operations if (op.key, op.f) == (lock, "acquire")), default=0
     )
-    if not row.is_proven or complete_until_ns < row.end_ns:
-        return msgspec.structs.replace(cell, state="notTested", unavailable_ms=0.0, recovered=True)
-    targets = (fault.cut_off or fault.onsets or fault.pods or members for fault in row.faults)
-    is_hit = any(not set(members).isdisjoint(pods) for pods in targets)
-    return cell if is_hit else msgspec.structs.replace(cell, state="notHit")
+    cells = []
+    for row in rows:
+        within = [event for event in events if row.start_ns <= (event.time_ns or 0) < row.end_ns]
+        late = [write.accepted for _, write in with_facts(within, LateWrite)]
+        overlaps = sum(event.type == OVERLAP for event in within)
+        cell = LockCell(row.title, "notTested", overlaps, late.count(True), late.count(False))
+        if row.is_proven and row.end_ns <= complete_until_ns:
+            targets = (fault.cut_off or fault.onsets or fault.pods or members for fault in row.faults)
+            outages_ns = _measure_outages_ns(tenures, row.start_ns, min(row.end_ns, wanted_until_ns))
+            is_taken_later = any(tenure.from_ns >= min(row.end_ns, wanted_until_ns) for tenure in tenures)
+            cell = msgspec.structs.replace(
+                cell,
+                state="notHit" if all(map(members.isdisjoint, targets)) else "tested",
+                unavailable_ms=max(outages_ns) / NS_PER_MS if max(outages_ns) > UNUSUAL_NS else 0.0,
+                recovered=outages_ns[-1] <= UNUSUAL_NS or is_taken_later,
+            )
+        cells.append(cell)
+    return tuple(cells)
 
 
-def _measure_outages_ns(row: Row, tenures: Iterable[Tenure]) -> list[int]:
-    """Returns the lengths of the gaps between the times at which the lock was in use. The last ends the row.
+def _measure_outages_ns(tenures: Iterable[Tenure], start_ns: int, end_ns: int) -> list[int]:
+    """Returns the lengths of the gaps in the lock's use within a period. The last gap ends the period.
 
     A holder that never gave the lock back only kept the others waiting, so only its start counts as use.
     """
-    busy_until_ns = [row.start_ns]
-    starts_ns = []
+    gaps_ns = []
+    used_until_ns = start_ns
     for tenure in tenures:
         until_ns = (tenure.released and tenure.until_ns) or tenure.from_ns
-        if until_ns >= row.start_ns and tenure.from_ns < row.end_ns:
-            starts_ns.append(tenure.from_ns)
-            busy_until_ns.append(max(busy_until_ns[-1], until_ns))
-    return [
-        end_ns - start_ns for start_ns, end_ns in zip(busy_until_ns, [*starts_ns, row.end_ns], strict=True)
-    ]
+        if until_ns >= start_ns and tenure.from_ns < end_ns:
+            gaps_ns.append(tenure.from_ns - used_until_ns)
+            used_until_ns = max(used_until_ns, until_ns)
+    return [*gaps_ns, end_ns - used_until_ns]
 
 
 def build_fault_table(columns: Mapping[str, Sequence[LockCell]], *, is_main: bool) -> TableRecord:

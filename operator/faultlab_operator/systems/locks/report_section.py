@@ -3,7 +3,6 @@
 Everything is derived from the run's own record: the clients' history, and what the guard saw.
 """
 
-import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
@@ -23,7 +22,7 @@ from faultlab_operator.systems.locks.checks import (
     check_stale_writes_refused,
     get_event_lock,
 )
-from faultlab_operator.systems.locks.fault_table import build_fault_table, group_faults, measure_cell
+from faultlab_operator.systems.locks.fault_table import build_fault_table, group_faults, measure_column
 from faultlab_operator.systems.locks.figures import (
     make_accepted_figure,
     make_refused_figure,
@@ -37,7 +36,6 @@ from faultlab_operator.systems.locks.incidents import (
     describe_overlaps,
     index_evidence,
 )
-from faultlab_operator.systems.locks.members import build_placements
 from faultlab_operator.systems.locks.resource import LockComparisonSpec
 from faultlab_operator.systems.locks.steps import (
     EXPLANATION,
@@ -114,18 +112,13 @@ def build_report_section(run: SystemRun) -> ReportSection:
     common_span = find_common_window(run.operations, run.parts)
     evidence = index_evidence(run.events)
     fault_rows = group_faults(run)
-    places = build_placements(run.name, settings.backends)
     columns: dict[str, tuple[LockCell, ...]] = {}
     for lock in run.parts:
         operations = [op for op in run.operations if op.key == lock]
         events = [event for event in run.events if get_event_lock(event) == lock]
         tenures = extract_tenures(operations)
         waits = extract_waits(operations, tenures)
-        members = [pod for pod, place in places.items() if place.part in (lock, None)]
-        gap_ns = min((gap.time_ns for gap in run.gaps if gap.pod in members), default=math.inf)
-        columns[lock] = tuple(
-            measure_cell(row, members, tenures.values(), events, gap_ns) for row in fault_rows
-        )
+        columns[lock] = measure_column(fault_rows, run, lock, tenures.values(), events)
         result = _measure_lock(tenures, waits, events, columns[lock])
         description = _describe_outcome(result, compute_availability(tenures, waits))
         if not run.faults and settings.steps is None:

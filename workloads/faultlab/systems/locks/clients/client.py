@@ -27,7 +27,7 @@ MARKER_SIGNAL: Final = getattr(signal, "SIGWINCH", None)
 """A signal that every process ignores by default."""
 BEFORE_LONG_WORK: Final = "beforeLongWork"
 """A failpoint for faults that must meet a client at work. If a fault waits for it, the work is long."""
-LONG_WORK_LEASES: Final = 2
+LONG_WORK_LEASES: Final = 1.5
 """The length of such work, so that a lease can run out in it even if it was renewed once."""
 WAIT_S: Final = 1.0
 """The time limit of one acquisition attempt, after which the client checks for shutdown."""
