@@ -117,19 +117,6 @@ async def _asyncio(ports: Sequence[int]) -> Once:
     return once
 
 
-async def _aetcd(ports: Sequence[int]) -> Once:
-    import aetcd
-
-    client = aetcd.Client(port=ports[0])
-    await client.connect()
-
-    async def once() -> bool:
-        lock = client.lock(KEY.encode(), ttl=int(LEASE_S))
-        return bool(await lock.acquire()) and await lock.release()
-
-    return once
-
-
 def _etcd3(ports: Sequence[int]) -> Once:
     os.environ["PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION"] = "python"
     import etcd3
@@ -158,7 +145,7 @@ def _etcd3gw(ports: Sequence[int]) -> Once:
 CLIENTS: dict[str, dict[str, Make]] = {
     "redis": {"faultlab": _faultlab("redis"), "redis-py": _redis_py, "asyncio": _asyncio},
     "redlock": {"faultlab": _faultlab("redlock"), "pottery": _pottery, "asyncio": _asyncio},
-    "etcd": {"faultlab": _faultlab("etcd"), "aetcd": _aetcd, "etcd3gw": _etcd3gw, "etcd3": _etcd3},
+    "etcd": {"faultlab": _faultlab("etcd"), "etcd3gw": _etcd3gw, "etcd3": _etcd3},
 }
 """The clients to compare, by the kind of lock. Ours comes first."""
 

@@ -4,7 +4,6 @@ Each backend is imported on use: that saves start-up time, and only its own libr
 """
 
 import re
-import sys
 from collections.abc import Callable, Mapping
 from typing import Any, Final, NamedTuple
 from urllib.parse import unquote
@@ -38,9 +37,7 @@ def _create_redlock(
     delayed_restart: bool = False,
     **login: Any,
 ) -> Locker:
-    """Returns a Redlock on the servers. Raises LockError for an even number of servers, or on Windows."""
-    if sys.platform == "win32":
-        raise LockError("locks on Redis need poll(2), which Windows lacks: use etcd:// or raft://")
+    """Returns a Redlock on the servers. Raises LockError for an even number of servers."""
     from faultlab.locks.redlock import Redlock
     from faultlab.locks.redlock_variants import UPTIME_COMMAND
     from faultlab.locks.servers import Servers

@@ -22,7 +22,7 @@ from typing import Any, Final, NamedTuple, Self
 from urllib.parse import quote
 
 from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, LockError, Lost, Unsure
-from faultlab.locks.etcd_client import EtcdClient, import_libraries
+from faultlab.locks.etcd3_adapter import Etcd3Client, rpc
 
 PREFIX: Final = "/faultlab/locks/"
 RETRY_S: Final = 0.05
@@ -31,8 +31,8 @@ FAILOVER_TIMEOUT_SHARE: Final = 0.25
 """The share of the timeout after which another member is tried, as long as members reply quickly."""
 MAX_SLOWDOWN: Final = 4
 """A reply may take this many times as long as the previous one."""
-RECHECK_AFTER_LEASES: Final = 3
-"""Lease periods after which a waiter rechecks the queue even without a watch event."""
+RENEWALS_PER_LEASE: Final = 3
+"""A waiter renews its lease and checks the queue this often in each lease, even without a watch event."""
 
 
 class Lease(NamedTuple):
@@ -56,6 +56,13 @@ class QueuePosition(NamedTuple):
     """The end of the lease, as in `Hold.valid_until`."""
 
 
+class Predecessor(NamedTuple):
+    """The key before a waiter's own in the queue."""
+
+    key: bytes
+    seen_at_revision: int
+
+
 class EtcdLock(Locker):
     """A `Locker` on an etcd cluster.
 
@@ -74,14 +81,13 @@ class EtcdLock(Locker):
     ) -> None:
         """`timeout_s` is the longest wait for one member; the next one is usually tried sooner."""
         self.attempts = 0
-        self._grpc, self._rpc = import_libraries()
         self._endpoints = list(endpoints)
         self._login: dict[str, Any] = {"user": user, "password": password}
         self._timeout_s = timeout_s
         self._min_timeout_s = timeout_s * FAILOVER_TIMEOUT_SHARE if len(self._endpoints) > 1 else timeout_s
         self._request_timeout_s = self._min_timeout_s
         """The timeout of the next request."""
-        self._client: EtcdClient | None = None
+        self._client: Etcd3Client | None = None
         self._answered_at = 0.0
         self._unanswered = 0
         """The number of requests so far with an unknown outcome."""
@@ -109,7 +115,7 @@ class EtcdLock(Locker):
                     self._spare_lease = None
                     uses_spare_lease = lease is not None
                 if lease is None or lease.ttl_s != ttl_s:
-                    lease = Lease(self._call(lambda client: client.grant(ttl_s)), ttl_s)
+                    lease = Lease(self._call(lambda client: client.lease(ttl_s).id), ttl_s)
                 hold = self._wait_in_queue(name, lease, deadline)
             except (Lost, Unsure) as error:
                 if uses_spare_lease and isinstance(error, Lost):  # the spare lease had already expired
@@ -133,20 +139,22 @@ class EtcdLock(Locker):
         """Renews the lease, and returns the hold with its new `valid_until`; an etcd lease keeps the length
         that it was granted with. Raises Lost if the lease has expired or the lock's key is gone.
         """
-        key = _build_queue_key(hold.name, int(hold.secret, 16))
+        lease = int(hold.secret, 16)
+        key = _build_queue_key(hold.name, lease)
 
-        def renew_and_read_key(client: EtcdClient) -> tuple[float, int, Any]:
-            began = time.monotonic()
-            await_ttl = client.keep_alive(int(hold.secret, 16))
-            response = client.transact([self._build_range_request(key=key)])
-            return began, await_ttl(), response.responses[0].response_range.kvs
-
-        began, ttl_s, keys = self._call(renew_and_read_key)
-        if ttl_s <= 0 or [stored.create_revision for stored in keys] != [hold.token]:
-            raise Lost(
-                f"{hold.name} is no longer held: its {'key is gone' if ttl_s > 0 else 'lease expired'}"
+        def renew_and_check_key(client: Etcd3Client) -> tuple[float, bool]:
+            valid_until = min(time.monotonic() + _to_ttl_s(lease_s), _renew_lease(client, lease, hold.name))
+            operations = client.transactions
+            # Without a read in the transaction, a member would compare with its own, possibly stale data.
+            is_same_key, _ = client.transaction(
+                [operations.create(key) == hold.token], [operations.get(key)], []
             )
-        return hold._replace(valid_until=began + min(ttl_s, _to_ttl_s(lease_s)))
+            return valid_until, is_same_key
+
+        valid_until, is_same_key = self._call(renew_and_check_key)
+        if not is_same_key:
+            raise Lost(f"{hold.name} is no longer held: its key is gone")
+        return hold._replace(valid_until=valid_until)
 
     def release(self, hold: Hold) -> None:
         """Deletes the lock's key, and keeps its lease for the next `acquire` if the lease is reusable.
@@ -154,13 +162,15 @@ class EtcdLock(Locker):
         Raises Lost if the lock was no longer held, and Unsure if etcd does not answer.
         """
         lease = int(hold.secret, 16)
-        rpc = self._rpc
         unanswered = self._unanswered
         key = _build_queue_key(hold.name, lease)
-        is_same_key = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=hold.token)
-        delete = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=key))
+
+        def delete_if_same_key(client: Etcd3Client) -> Any:
+            operations = client.transactions
+            return client.transaction([operations.create(key) == hold.token], [operations.delete(key)], [])
+
         try:
-            was_deleted = self._call(lambda client: client.transact([delete], [is_same_key])).succeeded
+            was_deleted, _ = self._call(delete_if_same_key)
         except Unsure:
             self._abandoned_lease_id = lease
             raise
@@ -195,70 +205,21 @@ class EtcdLock(Locker):
         Raises Busy if the deadline comes first, and Lost if the lease expires first.
         """
         self.attempts += 1
-        position = self._call(lambda client: self._enqueue(client, name, lease))
+        position = self._call(lambda client: _enqueue(client, name, lease))
         valid_until = position.valid_until
-        while position.first_revision < position.revision:
-            predecessor = self._call(lambda client: self._find_predecessor(client, name, position))
-            if predecessor is None:
-                break
-            left_s = deadline - time.monotonic()
-            if left_s <= 0:
-                raise Busy(f"{name} is held by somebody else")
-            notified = self._await_predecessor(
-                predecessor, min(left_s, RECHECK_AFTER_LEASES * lease.ttl_s), lease
-            )
+        predecessor = None
+        if position.first_revision < position.revision:
+            predecessor = self._call(lambda client: _find_predecessor(client, name, position))
+        while predecessor is not None:
+            until = min(deadline, time.monotonic() + lease.ttl_s / RENEWALS_PER_LEASE)
+            notified = self._await_predecessor(predecessor, until)
             if not notified and time.monotonic() >= deadline:  # no more requests after a timeout
                 raise Busy(f"{name} is held by somebody else")
-            self.attempts += 1
-            valid_until = self._call(lambda client: _renew_lease(client, lease))
+            valid_until = self._call(lambda client: _renew_lease(client, lease.id, name))
+            predecessor = self._call(lambda client: _find_predecessor(client, name, position))
+            if notified or predecessor is None:
+                self.attempts += 1
         return Hold(name, f"{lease.id:x}", valid_until, position.revision)
-
-    def _enqueue(self, client: EtcdClient, name: str, lease: Lease) -> QueuePosition:
-        """Appends a key to the queue unless this lease already has one, renews the lease, and returns the
-        key's position. Raises Lost if the lease has expired.
-        """
-        rpc = self._rpc
-        key = _build_queue_key(name, lease.id)
-        began = time.monotonic()
-        await_ttl = client.keep_alive(lease.id)
-        absent = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=0)
-        put = rpc.RequestOp(request_put=rpc.PutRequest(key=key, lease=lease.id))
-        first = self._build_range_request(
-            **_build_queue_key_range(name), limit=1, sort_order="ASCEND", sort_target="CREATE"
-        )
-        response = client.transact([put, first], [absent], [self._build_range_request(key=key), first])
-        if (ttl_s := await_ttl()) <= 0:
-            raise Lost(f"the lease expired while acquiring {name}")
-        own, owner = response.responses
-        revision = (
-            response.header.revision if response.succeeded else own.response_range.kvs[0].create_revision
-        )
-        return QueuePosition(key, revision, owner.response_range.kvs[0].create_revision, began + ttl_s)
-
-    def _find_predecessor(
-        self, client: EtcdClient, name: str, position: QueuePosition
-    ) -> dict[str, Any] | None:
-        """Returns the preceding key and the revision to watch it from; None if ours is first.
-
-        Raises Lost if our key is gone.
-        """
-        own = self._build_range_request(key=position.key)
-        before = self._build_range_request(
-            **_build_queue_key_range(name),
-            limit=1,
-            sort_order="DESCEND",
-            sort_target="CREATE",
-            max_create_revision=position.revision - 1,
-        )
-        response = client.transact([own, before])
-        ours, earlier = (reply.response_range.kvs for reply in response.responses)
-        if not ours:
-            raise Lost(f"the lease expired while waiting for {name}")
-        return {"key": earlier[0].key, "since": response.header.revision} if earlier else None
-
-    def _build_range_request(self, **what: Any) -> Any:
-        """Returns a range read with these fields, as an operation for an etcd transaction."""
-        return self._rpc.RequestOp(request_range=self._rpc.RangeRequest(**what))
 
     def _abandon_lease(self, lease: Lease | None) -> None:
         """Removes the key with its lease: now, before the next acquisition, or when the lease expires."""
@@ -274,26 +235,27 @@ class EtcdLock(Locker):
         """
         if (lease := self._abandoned_lease_id) is not None:
             with suppress(Lost):
-                self._call(lambda client: client.revoke(lease), members)
+                self._call(lambda client: client.revoke_lease(lease), members)
             self._abandoned_lease_id = None
 
-    def _await_predecessor(self, predecessor: dict[str, Any], wait_s: float, lease: Lease) -> bool:
-        """Waits until the predecessor's key changes, and returns False if `wait_s` passes first.
+    def _await_predecessor(self, predecessor: Predecessor, until: float) -> bool:
+        """Waits until the predecessor's key changes, and returns False if the time `until` comes first.
 
         A partitioned member sends no events; the waiter notices that at its next lease renewal.
         """
         request_timeout_s = self._request_timeout_s
-        until = time.monotonic() + wait_s
 
-        def wait(client: EtcdClient) -> bool:
-            left_s = max(0.0, until - time.monotonic())
-            return client.await_change(**predecessor, wait_s=left_s, lease=lease.id, every_s=lease.ttl_s / 3)
+        def wait(client: Etcd3Client) -> bool:
+            left_s = until - time.monotonic()
+            return left_s > 0 and client.watch_once(predecessor.key, left_s, predecessor.seen_at_revision + 1)
 
         notified = self._call(wait)
         self._request_timeout_s = request_timeout_s  # the wait says nothing about the member's speed
         return notified
 
-    def _call[ResultT](self, request: Callable[[EtcdClient], ResultT], members: int | None = None) -> ResultT:
+    def _call[ResultT](
+        self, request: Callable[[Etcd3Client], ResultT], members: int | None = None
+    ) -> ResultT:
         """Tries up to `members` members, starting with the last that answered. Raises Lost if the lease does
         not exist, and Unsure if none answers."""
         for _ in range((members or len(self._endpoints)) - 1):
@@ -301,41 +263,75 @@ class EtcdLock(Locker):
                 return self._call_first_member(request)
         return self._call_first_member(request)
 
-    def _call_first_member[ResultT](self, request: Callable[[EtcdClient], ResultT]) -> ResultT:
+    def _call_first_member[ResultT](self, request: Callable[[Etcd3Client], ResultT]) -> ResultT:
         """Runs the request on the first endpoint, returns the response, and adapts the timeout to how long it
         took. If the request fails, moves that endpoint to the end and raises Unsure; raises Lost if the lease
         is not found.
         """
-        (host, port) = self._endpoints[0]
+        if self._client is None:
+            self._client = Etcd3Client(self._endpoints[0], self._request_timeout_s, **self._login)
+        self._client.timeout = self._request_timeout_s
         began = time.monotonic()
         try:
-            if self._client is None:
-                self._client = EtcdClient(host, port, self._request_timeout_s, **self._login)
-            self._client.timeout_s = self._request_timeout_s
             response = request(self._client)
-        except (self._grpc.RpcError, TimeoutError) as error:
-            code = error.code() if isinstance(error, self._grpc.Call) else None
-            if code is self._grpc.StatusCode.NOT_FOUND:
-                raise Lost("the lease expired") from error
+        except Unsure:
             self.close()
             self._endpoints.append(self._endpoints.pop(0))
             self._unanswered += 1
             if self._unanswered % len(self._endpoints) == 0:  # all may be slow: wait longer
                 self._request_timeout_s = min(self._timeout_s, 2 * self._request_timeout_s)
-            reason = error.details() if isinstance(error, self._grpc.Call) else str(error)
-            raise Unsure(f"etcd at {host}:{port}: {reason or code}") from error
+            raise
         self._answered_at = time.monotonic()
         took_s = self._answered_at - began
         self._request_timeout_s = min(self._timeout_s, max(self._min_timeout_s, MAX_SLOWDOWN * took_s))
         return response
 
 
-def _renew_lease(client: EtcdClient, lease: Lease) -> float:
+def _enqueue(client: Etcd3Client, name: str, lease: Lease) -> QueuePosition:
+    """Renews the lease, appends a key to the queue unless this lease already has one, and returns the key's
+    position. Raises Lost if the lease has expired.
+    """
+    valid_until = _renew_lease(client, lease.id, name)
+    key = _build_queue_key(name, lease.id)
+    absent = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=0)
+    put = rpc.RequestOp(request_put=rpc.PutRequest(key=key, lease=lease.id))
+    first = _build_read(**_build_queue_key_range(name), limit=1, sort_order="ASCEND", sort_target="CREATE")
+    response = client.send_transaction(
+        compare=[absent], success=[put, first], failure=[_build_read(key=key), first]
+    )
+    own, owner = response.responses
+    revision = response.header.revision if response.succeeded else own.response_range.kvs[0].create_revision
+    return QueuePosition(key, revision, owner.response_range.kvs[0].create_revision, valid_until)
+
+
+def _find_predecessor(client: Etcd3Client, name: str, position: QueuePosition) -> Predecessor | None:
+    """Returns the key before ours, or None if ours is first. Raises Lost if our key is gone."""
+    before = _build_read(
+        **_build_queue_key_range(name),
+        limit=1,
+        sort_order="DESCEND",
+        sort_target="CREATE",
+        max_create_revision=position.revision - 1,
+    )
+    response = client.send_transaction(success=[_build_read(key=position.key), before])
+    ours, earlier = (reply.response_range.kvs for reply in response.responses)
+    if not ours:
+        raise Lost(f"the lease expired while waiting for {name}")
+    return Predecessor(earlier[0].key, response.header.revision) if earlier else None
+
+
+def _renew_lease(client: Etcd3Client, lease_id: int, name: str) -> float:
     """Renews the lease and returns its new `Hold.valid_until`. Raises Lost if the lease has expired."""
     began = time.monotonic()
-    if (ttl_s := client.keep_alive(lease.id)()) <= 0:
-        raise Lost("the lease expired while its owner waited")
+    ttl_s: int = max((response.TTL for response in client.refresh_lease(lease_id)), default=0)
+    if ttl_s <= 0:
+        raise Lost(f"the lease for {name} expired")
     return began + ttl_s
+
+
+def _build_read(**fields: Any) -> Any:
+    """Returns a range read with these fields, as an operation of a transaction."""
+    return rpc.RequestOp(request_range=rpc.RangeRequest(**fields))
 
 
 def _build_queue_key_range(name: str) -> dict[str, bytes]:

@@ -5,16 +5,14 @@ attempt, which is the earliest time at which the server can have started the lea
 on use: that saves start-up time, and etcd3 needs a protobuf setting that affects the whole process.
 """
 
-import importlib
 import math
-import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import SimpleNamespace
 from typing import Any, Self
 
-from faultlab.locks.contract import Busy, Hold, Locker, LockError, Lost, Unsure
+from faultlab.locks.contract import Busy, Hold, Locker, Lost, Unsure
 
 
 class _LibraryLock(Locker):
@@ -120,27 +118,20 @@ class Etcd3Lock(_LibraryLock):
     def __init__(
         self, address: tuple[str, int], timeout_s: float, user: str | None, password: str | None
     ) -> None:
-        etcd3 = _import_etcd3()
-        grpc = importlib.import_module("grpc")
-        host = f"[{address[0]}]" if ":" in address[0] else address[0]
-        super().__init__(None, (etcd3.Etcd3Exception, grpc.RpcError))
-        with self._translate_errors():
-            self._client = etcd3.client(
-                host,
-                address[1],
-                timeout=timeout_s,
-                user=user,
-                password=password,
-                grpc_options=[("grpc.enable_http_proxy", 0)],
-            )
+        from faultlab.locks.etcd3_adapter import Etcd3Client
+
+        _adapt_tenacity()
+        super().__init__(Etcd3Client(address, timeout_s, user, password), errors=())
         self._client.lease = self._track_attempts(self._client.lease)
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock; see `Locker.acquire`."""
         lock = self._client.lock(name, ttl=math.ceil(lease_s))
-        with self._translate_errors():
+        try:
             if not lock.acquire(timeout=wait_s):
                 raise Busy(f"{name} is held by somebody else")
+        except Lost as error:  # the lease expired before the key was written
+            raise Unsure(str(error)) from error
         return self._register_hold(name, lock.uuid.hex(), lock, lease_s)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
@@ -155,26 +146,15 @@ class Etcd3Lock(_LibraryLock):
         self._run_if_held(hold, self._locks.pop(hold.secret, None), lambda lock: bool(lock.release()))
 
 
-def _import_etcd3() -> Any:
-    """Imports, patches and returns etcd3 0.12 (2020), so that it works with current protobuf and tenacity.
+def _adapt_tenacity() -> None:
+    """Makes the lock of etcd3 0.12 (2020) work with current tenacity."""
+    import etcd3
+    import tenacity
 
-    Raises LockError if it is missing, or the process already uses protobuf.
-    """
-    os.environ["PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION"] = "python"
-    os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
-    try:
-        etcd3 = importlib.import_module("etcd3")
-        tenacity = importlib.import_module("tenacity")
-    except TypeError as error:
-        raise LockError("client=etcd3 needs a process of its own: this one already uses protobuf") from error
-    except ImportError as error:
-        raise LockError(f"client=etcd3 needs the package etcd3: {error}") from error
-
-    def retry(wait: Callable[[int, float], float], **options: Any) -> Any:
+    def retry(wait: Callable[[int, float | None], float], **options: Any) -> Any:
         # tenacity 7 dropped this callback's signature. Without the adapter, waiting raises TypeError.
         return tenacity.retry(
             wait=lambda state: wait(state.attempt_number, state.seconds_since_start), **options
         )
 
     etcd3.locks.tenacity = SimpleNamespace(**{**vars(tenacity), "retry": retry})
-    return etcd3

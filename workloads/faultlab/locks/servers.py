@@ -1,29 +1,27 @@
-"""Sends each command to several Redis servers in parallel, so that a slow or dead one delays nothing.
+"""Sends each command to several Redis servers through redis-py, so that a slow or dead one delays nothing.
 
-Uses plain sockets instead of a client library, to connect concurrently under one deadline and to skip
-abandoned replies when they arrive. That is safe because a server replies in order.
+The caller's thread writes to all servers, and then reads their replies against one deadline. A thread for
+each server would be simpler, but with many clients in a process those threads reach the servers so far apart
+that every attempt splits the votes. Only connecting, which blocks in redis-py, has a thread.
 """
 
-import errno
-import os
-import select
-import socket
-import struct
+import threading
 import time
 from collections.abc import Sequence
-from types import TracebackType
 from typing import Any, Final, Self
 
-import hiredis
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from faultlab.contract.addresses import format_host_port
 
-_INCOMPLETE_REPLY: Final = object()
-_RECEIVE_BYTES: Final = 4096
-_MAX_UNREAD_REPLIES: Final = 8
-"""Abandoned replies are read in batches of this size."""
+POLL_S: Final = 0.005
+"""How long to wait for one server before checking whether the others have replied."""
 IDLE_S: Final = 0.01
 """A connection used this recently is assumed to be open; if it is not, one attempt fails."""
+_READ_BUFFER_BYTES: Final = 4096
+"""Smaller than redis-py's default, since a process may have thousands of connections."""
 
 
 class NoAnswer(Exception):
@@ -32,6 +30,9 @@ class NoAnswer(Exception):
 
 class Refused(Exception):
     """The server replied with an error and did not execute the command."""
+
+
+NOT_AWAITED: Final = NoAnswer("was not waited for")
 
 
 class Servers:
@@ -48,26 +49,20 @@ class Servers:
     ) -> None:
         """`timeout_s` covers one command to all servers. `greeting` is sent first on each new connection, and
         `greetings` holds the replies. `databases` has one number per address."""
-        self._timeout_s = timeout_s
-        self._last_sent_at = 0.0
-        login = () if password is None else ("AUTH", *([user] if user else []), password)
-        self._poll = select.poll()
         self.names = [format_host_port(*address) for address in addresses]
-        self._connections: list[_ServerConnection] = []
-        for address, database in zip(addresses, databases or [0] * len(addresses), strict=True):
-            select_database = ("SELECT", str(database)) if database else ()
-            setup = [command for command in (login, select_database) if command]
-            self._connections.append(
-                _ServerConnection(address, timeout_s, setup, tuple(greeting), self._poll)
-            )
+        self._timeout_s = timeout_s
+        self._servers = [
+            _Server(address, timeout_s, greeting, username=user, password=password, db=database)
+            for address, database in zip(addresses, databases or [0] * len(addresses), strict=True)
+        ]
 
     def __len__(self) -> int:
-        return len(self._connections)
+        return len(self._servers)
 
     @property
     def greetings(self) -> list[Any]:
         """Returns each server's reply to the greeting; None before it is connected."""
-        return [connection.greeting_reply for connection in self._connections]
+        return [server.greeting_reply for server in self._servers]
 
     def send(self, *command: str | int, quorum: int = 0) -> list[Any]:
         """Sends a command to all servers, and returns their replies in the servers' order.
@@ -77,66 +72,37 @@ class Servers:
         With `quorum`, it returns once that many servers have succeeded, or once that many have replied and
         success is out of reach. Servers that have yet to reply then have NOT_AWAITED.
         """
-        packed = hiredis.pack_command(command)
-        now = time.monotonic()
-        if now - self._last_sent_at > IDLE_S:
-            for connection in self._wait_for_ready(0.0):  # late replies and closed connections
-                connection.handle_ready()
-        self._last_sent_at = now
-        pending = successes = replied = 0
-        for connection in self._connections:
-            connection.send_command(packed, now)
-            pending += connection.pending_replies > 0
-        # The first servers have probably replied by now. A single server gets a blocking read.
-        ready = [connection for connection in self._connections if connection.connected]
-        flags = 0 if len(ready) == len(self._connections) == 1 else socket.MSG_DONTWAIT
-        while True:
-            for connection in ready:
-                was_due = connection.pending_replies
-                connection.handle_ready(flags)
-                if was_due and not connection.pending_replies:
-                    pending -= 1
-                    successes += is_success(connection.reply)
-                    replied += not isinstance(connection.reply, Exception)
-                    if quorum and successes == quorum:
-                        break
-            # With a quorum, stop when it has succeeded, or when the pending replies cannot make it succeed.
-            if not pending or (0 < quorum <= replied and not quorum - pending <= successes < quorum):
-                break
-            left_s = now + self._timeout_s - time.monotonic()
+        packed = self._servers[0].connection.pack_command(*command)
+        for server in self._servers:
+            server.drop_if_stale()
+        deadline = time.monotonic() + self._timeout_s
+        for server in self._servers:
+            server.send(packed)
+        while pending := [server for server in self._servers if server.reply is NOT_AWAITED]:
+            left_s = deadline - time.monotonic()
+            # A server that still owes earlier replies is the least likely to send the next one.
+            pending.sort(key=lambda server: server.unanswered)
+            wait_s = max(0.0, left_s if len(pending) == 1 else min(left_s, POLL_S))
+            for server in pending:
+                server.receive(wait_s)
+                wait_s = 0.0
+                replies = [server.reply for server in self._servers]
+                if quorum and _is_decided(replies, quorum):
+                    return replies
             if left_s <= 0:
-                self._time_out_pending()
-                break
-            ready = self._wait_for_ready(left_s)
-        return [
-            NOT_AWAITED if connection.pending_replies else connection.reply
-            for connection in self._connections
-        ]
+                for server in pending:
+                    server.time_out()
+        return [server.reply for server in self._servers]
 
     def close(self) -> None:
-        for connection in self._connections:
-            connection.close()
+        for server in self._servers:
+            server.close()
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_error: object) -> None:
         self.close()
-
-    def _wait_for_ready(self, wait_s: float) -> list[_ServerConnection]:
-        """Waits up to `wait_s` until a connection is ready, and returns all that are; an empty list if none
-        is.
-        """
-        ready = dict(self._poll.poll(wait_s * 1000))
-        return [connection for connection in self._connections if connection.fd in ready]
-
-    def _time_out_pending(self) -> None:
-        """Fails each connection that still waits for a reply, with a timeout as the reason."""
-        for connection in self._connections:
-            if connection.pending_replies:
-                connection.fail(f"no answer within {self._timeout_s:g} s")
 
 
 def is_success(reply: Any) -> bool:
@@ -144,181 +110,158 @@ def is_success(reply: Any) -> bool:
     return reply == b"OK" or (isinstance(reply, int) and reply > 0)
 
 
-NOT_AWAITED: Final = NoAnswer("was not waited for")
+def _is_decided(replies: list[Any], quorum: int) -> bool:
+    """Returns whether a quorum has succeeded, or has replied while the remaining servers cannot help."""
+    if sum(not isinstance(reply, Exception) for reply in replies) < quorum:
+        return False
+    successes = sum(map(is_success, replies))
+    return successes >= quorum or successes + replies.count(NOT_AWAITED) < quorum
 
 
-class _ServerConnection:
-    """The connection to one server."""
+class _Server:
+    """One server's connection. Commands are pipelined: the server replies in order, so replies that nobody
+    waited for are skipped, and a release never overtakes its acquisition."""
 
     def __init__(
-        self,
-        address: tuple[str, int],
-        timeout_s: float,
-        setup: Sequence[tuple[str, ...]],
-        greeting: tuple[str, ...],
-        poll: select.poll,
+        self, address: tuple[str, int], timeout_s: float, greeting: Sequence[str], **login: Any
     ) -> None:
-        self.fd = -1
-        """The descriptor of the socket; -1 while there is none."""
-        self.pending_replies = 0
-        """The number of outstanding replies; the last belongs to the current command."""
+        self.connection: Any = redis.Connection(  # type: ignore[no-untyped-call]
+            *address,
+            socket_timeout=timeout_s,
+            socket_connect_timeout=timeout_s,
+            retry=Retry(NoBackoff(), 0),
+            protocol=2,  # RESP3 and the driver's name would each cost a round trip when connecting
+            driver_info=None,
+            socket_read_size=_READ_BUFFER_BYTES,
+            **login,
+        )
         self.reply: Any = None
+        """The reply to the latest command, or NOT_AWAITED until it is known."""
         self.greeting_reply: Any = None
-        self._address = address
+        self.unanswered = 0
+        """The number of commands without a reply; the last is the latest command."""
+        self._name = format_host_port(*address)
         self._timeout_s = timeout_s
-        self._socket_timeout = struct.pack("ll", int(timeout_s), int(timeout_s % 1 * 1e6) or 1)
-        self._opening_commands = [hiredis.pack_command(command) for command in (*setup, greeting) if command]
-        self._setup_commands = len(setup)
-        self._has_greeting = bool(greeting)
-        self._poll = poll
-        self._socket: socket.socket | None = None
-        self._untried_addresses: list[Any] = []
-        self._unsent: list[bytes] | None = None
-        """The data to send once the connection is established."""
-        self._replies_received = 0
-        self._waiting_since = 0.0
+        self._greeting = greeting
+        self._progress_at = 0.0
+        """When the last reply came, or the wait for the next one began."""
+        self._closed = False
+        self._unsent: list[bytes] = []
+        self._settled = threading.Event()
+        """Cleared while a thread is connecting. Only that thread may use the connection meanwhile."""
+        self._settled.set()
+        self._mutex = threading.Lock()
 
-    def send_command(self, packed: bytes, now: float) -> None:
-        """Clears `reply`, and sends the command now or once connected, opening the connection if needed.
+    def drop_if_stale(self) -> None:
+        """Skips late replies, and drops a connection that the server has closed or has stopped serving."""
+        if self.unanswered:
+            self.receive(0.0)
+        idle_s = time.monotonic() - self._progress_at
+        if self.unanswered:
+            if idle_s > self._timeout_s:
+                self.time_out()
+        elif idle_s > IDLE_S and self._settled.is_set() and self.connection.is_connected:
+            try:
+                self.connection.can_read()
+            except redis.RedisError:
+                self.connection.disconnect()
 
-        First drops a connection whose earlier replies are overdue.
-        """
-        self.reply = None
-        if not self.pending_replies:
-            self._waiting_since = now
-        elif self.pending_replies >= _MAX_UNREAD_REPLIES or now - self._waiting_since > self._timeout_s:
-            if self.connected:
-                self.handle_ready()  # it may have answered long ago
-            if self.pending_replies and now - self._waiting_since > self._timeout_s:
-                self.close()
-        if self._socket is None:
-            self._waiting_since = now
-            self._open()
-            if self._socket is None:
+    def send(self, packed: list[bytes]) -> None:
+        """Sends a command without blocking: now, or as soon as a connection is open."""
+        with self._mutex:
+            if not self.unanswered:
+                self._progress_at = time.monotonic()
+            self._closed = False
+            self.reply = NOT_AWAITED
+            self.unanswered += 1
+            self._unsent += packed
+            if not self._settled.is_set():
                 return
-        self.pending_replies += 1
-        if self._unsent is not None:
-            self._unsent.append(packed)
-        else:
-            self._send(packed)
-
-    @property
-    def connected(self) -> bool:
-        """Whether the socket has finished connecting."""
-        return self._socket is not None and self._unsent is None
-
-    def handle_ready(self, flags: int = socket.MSG_DONTWAIT) -> None:
-        """Handles a ready socket: once it has connected, sends the queued commands, and later reads and
-        handles replies. An error fails the connection or, while connecting, tries the next address. Blocks if
-        `flags` is 0.
-        """
-        assert self._socket is not None
-        if self._unsent is not None:
-            problem = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
-            if problem:
-                self._connect_next(os.strerror(problem))
+            if self.connection.is_connected:
+                self._flush()
             else:
-                unsent = b"".join(self._unsent)
-                self._unsent = None
-                self._poll.modify(self.fd, select.POLLIN)
-                self._socket.setblocking(True)
-                self._send(unsent)
-            return
-        try:
-            received = self._socket.recv(_RECEIVE_BYTES, flags)
-        except BlockingIOError:
-            return
-        except OSError as error:
-            self.fail(error.strerror or str(error))
-            return
-        if not received:
-            self.fail("it closed the connection")
-            return
-        self._waiting_since = time.monotonic()
-        self._reader.feed(received)
-        try:
-            while self.connected and (reply := self._reader.gets()) is not _INCOMPLETE_REPLY:
-                self._handle_reply(reply)
-        except hiredis.ProtocolError as error:
-            self.fail(str(error))
+                self._settled.clear()
+                threading.Thread(target=self._connect, name=f"connect {self._name}", daemon=True).start()
 
-    def fail(self, reason: str) -> None:
-        """Drops the connection, since its late replies could be mistaken for newer ones."""
-        if self.pending_replies:
-            self.reply = NoAnswer(f"{format_host_port(*self._address)}: {reason}")
-        self.close()
+    def receive(self, wait_s: float) -> None:
+        """Waits up to `wait_s` for the connection or for a reply, and reads the replies that have come."""
+        if not self._settled.is_set():
+            self._settled.wait(wait_s)
+            return
+        while self.unanswered:
+            try:
+                reply = self.connection.read_response(timeout=wait_s, disconnect_on_error=False)
+            except redis.TimeoutError:
+                return
+            except redis.RedisError as error:
+                reply = self._translate(error)
+                if isinstance(reply, NoAnswer):
+                    self._fail(reply)
+                    return
+            wait_s = 0.0
+            self._progress_at = time.monotonic()
+            self.unanswered -= 1
+            if not self.unanswered:
+                self.reply = reply
+
+    def time_out(self) -> None:
+        """Gives up the unanswered commands. Connecting goes on, since a login takes several round trips."""
+        with self._mutex:
+            if self.unanswered:
+                self._fail(NoAnswer(f"{self._name}: no answer within {self._timeout_s:g} s"))
 
     def close(self) -> None:
-        """Closes the socket, and forgets the unsent commands and pending replies."""
-        self.pending_replies = 0
-        self._unsent = None
-        if self._socket is not None:
-            self._poll.unregister(self.fd)
-            self._socket.close()
-            self._socket = None
-            self.fd = -1
+        with self._mutex:
+            self._closed = True
+            self._fail(NoAnswer(f"{self._name}: the client was closed"))
 
-    def _handle_reply(self, reply: Any) -> None:
-        """Keeps the reply to the greeting or to the latest command. A refused setup closes the connection."""
-        self.pending_replies -= 1
-        reply_index = self._replies_received
-        self._replies_received = self._replies_received + 1
-        if reply_index < len(self._opening_commands):
-            if reply_index < self._setup_commands and isinstance(reply, Refused):
-                self.close()
-                self.reply = reply
-            elif self._has_greeting and reply_index == len(self._opening_commands) - 1:
-                self.greeting_reply = reply
-        elif not self.pending_replies:
-            self.reply = reply
-
-    def _open(self) -> None:
-        """Resolves the host, queues the opening commands and begins to connect.
-
-        A failed lookup sets `reply`.
-        """
+    def _connect(self) -> None:
+        """Connects, logs in and greets, and then sends the commands that have queued up meanwhile."""
+        failure = None
         try:
-            self._untried_addresses = socket.getaddrinfo(*self._address, type=socket.SOCK_STREAM)
-        except OSError as error:
-            self.reply = NoAnswer(f"{self._address[0]}: {error.strerror}")
-            return
-        self.greeting_reply = None
-        self._replies_received = 0
-        self.pending_replies = len(self._opening_commands)
-        self._unsent = list(self._opening_commands)
-        self._connect_next("it has no address")
+            self.connection.connect()
+            if self._greeting:
+                self.connection.send_command(*self._greeting)
+                try:
+                    self.greeting_reply = self.connection.read_response()
+                except redis.ResponseError as error:
+                    self.greeting_reply = self._translate(error)
+            # From now on, a write to a server that has stopped reading fails instead of blocking.
+            self.connection.update_current_socket_timeout(0)
+        except (redis.RedisError, UnicodeError) as error:  # the latter for an invalid host name
+            failure = self._translate(error)
+        with self._mutex:
+            if failure or self._closed:
+                self.connection.disconnect()
+            if failure:
+                self._fail(failure)
+            elif self._unsent:
+                self._flush()
+            self._settled.set()
 
-    def _connect_next(self, reason: str) -> None:
-        """Closes any current socket, and starts to connect to the next address that the server's name
-        resolves to. If none is left, fails with the last error, or with `reason`.
-        """
-        if self._socket is not None:
-            self._poll.unregister(self.fd)
-            self._socket.close()
-            self._socket = None
-        while self._untried_addresses:
-            family, kind, protocol, _, address = self._untried_addresses.pop(0)
-            self._socket = socket.socket(family, kind, protocol)
-            self._socket.setblocking(False)
-            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, self._socket_timeout)
-            self._reader = hiredis.Reader(replyError=Refused, notEnoughData=_INCOMPLETE_REPLY)
-            problem = self._socket.connect_ex(address)
-            if problem in (0, errno.EINPROGRESS):
-                self.fd = self._socket.fileno()
-                self._poll.register(self.fd, select.POLLOUT)
-                return
-            self._socket.close()
-            self._socket = None
-            reason = os.strerror(problem)
-        self.pending_replies = max(self.pending_replies, 1)
-        self.fail(reason)
-
-    def _send(self, packed: bytes) -> None:
-        """Sends without blocking, and fails the connection unless all bytes are accepted at once."""
-        assert self._socket is not None
+    def _flush(self) -> None:
+        """Writes the queued commands."""
+        unsent = self._unsent
+        self._unsent = []
         try:
-            if self._socket.send(packed, socket.MSG_DONTWAIT) < len(packed):
-                self.fail("it has stopped reading")
-        except OSError as error:
-            self.fail(error.strerror or str(error))
+            self.connection.send_packed_command(unsent)
+        except redis.RedisError as error:
+            self._fail(self._translate(error))
+
+    def _fail(self, reason: Exception) -> None:
+        """Fails the latest command and drops the connection, whose late replies would pass for newer ones."""
+        if self._settled.is_set():
+            self.connection.disconnect()
+        self._unsent = []
+        self.unanswered = 0
+        self.reply = reason
+
+    def _translate(self, error: Exception) -> NoAnswer | Refused:
+        """Returns `Refused` for an error that the server sent, and `NoAnswer` for any other."""
+        # redis-py strips the code from some messages, and counts WRONGPASS and LOADING as connection errors.
+        if code := getattr(error, "status_code", None):
+            return Refused(f"{code} {str(error).removeprefix(f'{code} ')}")
+        if isinstance(error, redis.ResponseError):
+            return Refused(str(error))
+        cause = error.__cause__
+        return NoAnswer(f"{self._name}: {getattr(cause, 'strerror', None) or error}")

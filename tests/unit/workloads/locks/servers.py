@@ -43,7 +43,7 @@ def redis(port: int, folder: Path, *options: str) -> Iterator[subprocess.Popen[b
 
 
 @contextmanager
-def etcd(folder: Path) -> Iterator[int]:
+def etcd(folder: Path, *options: str) -> Iterator[int]:
     """Runs etcd and yields its client port. Elections are quick, so that short leases are granted."""
     client, peer = free_port(), free_port()
     peers, clients = f"http://127.0.0.1:{peer}", f"http://127.0.0.1:{client}"
@@ -56,7 +56,7 @@ def etcd(folder: Path) -> Iterator[int]:
         "--initial-advertise-peer-urls", peers, "--initial-cluster", f"default={peers}",
         "--heartbeat-interval", "50", "--election-timeout", "500",
     ]  # fmt: skip
-    with started(command, client):
+    with started([*command, *options], client):
         yield client
 
 

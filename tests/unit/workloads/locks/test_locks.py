@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -18,7 +18,7 @@ import pytest
 
 from faultlab import locks
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost, Unsure
-from faultlab.locks.etcd_client import EtcdClient
+from faultlab.locks.etcd3_adapter import Etcd3Client
 from faultlab.locks.lease_renewal import LeaseRenewer
 from faultlab.locks.servers import Servers
 
@@ -233,7 +233,8 @@ def test_a_free_lock_of_etcd_is_had_at_once_though_the_last_holds_lease_is_over(
     with locker(urls["etcd"], LEASE_S, TIMEOUT_S) as one:
         tenure = one.acquire("idle", LEASE_S, 0.0)
         one.release(tenure)
-        EtcdClient("127.0.0.1", port_of(urls["etcd"]), TIMEOUT_S).revoke(int(tenure.secret, 16))
+        with connect_to_etcd(urls["etcd"]) as client:
+            client.revoke_lease(int(tenure.secret, 16))
         one.release(one.acquire("idle", LEASE_S, 0.0))
 
 
@@ -356,6 +357,10 @@ def port_of(url: str) -> int:
     return int(url.rpartition(":")[2])
 
 
+def connect_to_etcd(url: str) -> Etcd3Client:
+    return Etcd3Client(("127.0.0.1", port_of(url)), TIMEOUT_S, None, None)
+
+
 def test_a_url_may_name_a_database(urls: dict[str, str]) -> None:
     url = urls["redis"]
     connect = partial(locker, lease_s=LEASE_S, timeout_s=TIMEOUT_S)
@@ -412,11 +417,28 @@ def test_a_login_is_harmless_where_etcd_has_no_authentication(urls: dict[str, st
         lock.release(lock.acquire("login", 60, None))
 
 
-def test_an_etcd_waiter_learns_at_the_next_renewal_that_its_lease_is_gone(urls: dict[str, str]) -> None:
-    with closing(EtcdClient("127.0.0.1", port_of(urls["etcd"]), 30)) as client:
-        client.revoke(lease := client.grant(60))
-        # A waiter that sat out its hour would run into the test's timeout.
-        assert client.await_change(b"untouched", 1, wait_s=3600, lease=lease, every_s=0.01)
+@pytest.mark.slow
+def test_an_etcd_waiter_whose_lease_is_gone_joins_the_queue_again(urls: dict[str, str]) -> None:
+    url = urls["etcd"]
+    with (
+        locker(url, LEASE_S, TIMEOUT_S) as one,
+        locker(url, LEASE_S, TIMEOUT_S) as other,
+        connect_to_etcd(url) as client,
+        ThreadPoolExecutor(1) as pool,
+    ):
+
+        def list_waiters() -> list[int]:
+            queue = client.get_prefix("/faultlab/locks/revoked/")
+            return [key.lease_id for _, key in queue if key.create_revision != tenure.token]
+
+        tenure = one.acquire("revoked", LEASE_S, 0.0)
+        waiting = pool.submit(other.acquire, "revoked", 2.0, LEASE_S)
+        (lease,) = wait_until(list_waiters)
+        with suppress(Lost):  # in a stall, it has expired already
+            client.revoke_lease(lease)
+        wait_until(list_waiters)
+        one.release(tenure)
+        assert int(waiting.result().secret, 16) != lease
 
 
 def test_a_password_is_shown_to_each_server_and_a_wrong_one_named(tmp_path: Path) -> None:
@@ -527,20 +549,18 @@ def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
 
 @pytest.mark.slow
 def test_the_lock_of_etcd3_waits_expires_and_reports_its_loss(urls: dict[str, str]) -> None:
-    """Runs in a process of its own, because etcd3 needs protobuf's pure-Python implementation."""
-    program = """
-import sys, time, pytest
-from faultlab.locks import Busy, Lost, locker
-with locker(sys.argv[1], 60, 30) as one, locker(sys.argv[1], 60, 30) as other:
-    kept = one.extend(one.acquire("kept", 60, 0.0), 60)
-    assert kept.token is None
-    pytest.raises(Busy, other.acquire, "kept", 60, 0.0)
-    one.release(kept)
-    first = one.acquire("x", 2.0, 0.0)
-    second = other.acquire("x", 60, 30.0)
-    assert first.valid_until <= time.monotonic() < second.valid_until
-    pytest.raises(Lost, one.extend, first, 2.0)
-    pytest.raises(Lost, one.release, first)
-    other.release(second)
-"""
-    subprocess.run([sys.executable, "-c", program, f"{urls['etcd']}?client=etcd3"], check=True, timeout=60)
+    url = f"{urls['etcd']}?client=etcd3"
+    with locker(url, LEASE_S, TIMEOUT_S) as one, locker(url, LEASE_S, TIMEOUT_S) as other:
+        kept = one.extend(one.acquire("kept", LEASE_S, 0.0), LEASE_S)
+        assert kept.token is None
+        with pytest.raises(Busy):
+            other.acquire("kept", LEASE_S, 0.0)
+        one.release(kept)
+        first = one.acquire("x", 2.0, 0.0)
+        second = other.acquire("x", LEASE_S, TIMEOUT_S)
+        assert first.valid_until <= time.monotonic() < second.valid_until
+        with pytest.raises(Lost):
+            one.extend(first, 2.0)
+        with pytest.raises(Lost):
+            one.release(first)
+        other.release(second)
