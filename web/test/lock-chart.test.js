@@ -50,6 +50,11 @@ test("a killed holder's lease explains the outage after the kill is over, but no
   assert.deepEqual(causesOf({ faults, tenures: [tenure("holder", 900, 2900, { expired: true })] }), [["the killed holder’s lease is still running", 1900]]);
 });
 
+test("a cut towards the pods of other locks is no fault of this one", () => {
+  const describe = (others) => chartUntil(60_000, { faults: during({ members: ["holder"], edges: cutBetween(["holder"], others) }) }).faults.map(({ effect }) => effect);
+  assert.deepEqual([["theirs-0"], ["theirs-0", "s3", "s4"], SERVERS].map(describe), [[], ["cut off from 2 of 5 servers"], ["cut off"]]);
+});
+
 test("a quiet time without a fault or a waiting client is no outage", () => {
   assert.deepEqual(chartUntil(60_000, { outages: [{ fromMs: 1000, untilMs: 6000 }] }).outages, []);
 });
@@ -63,4 +68,10 @@ test("faults that overlap share an episode, and the episodes leave no time out",
   const faults = [[5000, 20_000], [8000, 9000], [30_000, 31_000]].map(([beganMs, endedMs]) => ({ makes: "paused", members: ["holder"], beganMs, endedMs }));
   const [first, second, ...rest] = splitIntoEpisodes(...record({ faults, tenures: [tenure("clients", 100, 40_000, { count: 99 })] }));
   assert.deepEqual([first.faults.length, second.faults.length, rest, first.untilMs, second.untilMs], [2, 1, [], second.fromMs, 40_000]);
+});
+
+test("titles decide the episodes, also where their faults overlap", () => {
+  const faults = [["a", 5000, 6000], ["a", 9000, 30_000], ["b", 20_000, 21_000]].map(([title, beganMs, endedMs]) => ({ title, beganMs, endedMs }));
+  const episodes = splitIntoEpisodes(...record({ faults, tenures: [tenure("clients", 100, 40_000, { count: 99 })] }));
+  assert.deepEqual(episodes.map((episode) => episode.faults.map(({ title }) => title)), [["a", "a"], ["b"]]);
 });

@@ -276,7 +276,18 @@ def _build_base_fault_document(run: RecordedRun, fault: FaultRecord, parsed: Fau
         onsets=onsets if fault.when else None,
         timing=describe_failpoint(fault.when, fault.nth) if fault.when else "",
         nodes=fault.nodes,
+        title=_find_title(record, fault),
     )
+
+
+def _find_title(record: RunRecord, fault: FaultRecord) -> str:
+    """Returns the title under which the scenario's timeline lists the fault, or an empty string."""
+    title = ""
+    for index, entry in enumerate(record.spec.get("timeline", ())):
+        title = entry.get("title") or title
+        if format_fault_name(record.scenario, index) == fault.name:
+            return title
+    return ""
 
 
 def iter_marks(run: RecordedRun, *, everything: bool = False) -> Iterator[Mark]:

@@ -103,6 +103,7 @@ export interface Fault extends Timestamped {
   verifiedMs?: number;
   run?: string;
   message?: string;
+  title?: string;
 }
 
 export interface PhaseSpan {

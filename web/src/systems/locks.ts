@@ -67,7 +67,8 @@ export const locks: Picture<Tallies> = {
       const { fromMs, untilMs, faults } = episode;
       const chart = drawCharts(buildCharts(history, system, episode), { fromMs, toMs: untilMs + MARGIN * (untilMs - fromMs), zeroMs });
       if (episodes.length === 1) return chart;
-      const title = `At ${formatTime(faults[0]?.beganMs ?? fromMs, zeroMs)}: ${faults.map((fault) => describeFault(fault, system)).join("; ")}`;
+      const what = faults[0]?.title ?? faults.map((fault) => describeFault(fault, system)).join("; ");
+      const title = `At ${formatTime(faults[0]?.beganMs ?? fromMs, zeroMs)}: ${what}`;
       return el("details", { class: "lock-episode paper", open: !index }, el("summary", {}, title), chart);
     });
   },

@@ -47,9 +47,9 @@ def _index_expiries(marks: Sequence[Mark]) -> dict[str, int]:
 
 
 def _build_span(lock: str, tenure: Tenure, since_ms: int, expiry_ms: int | None) -> TenureSpan:
-    """Returns a tenure's span. A killed holder records no end, so its lease ends when the guard says."""
+    """Returns a tenure's span. A killed holder cannot record its lease's end, but the guard does."""
     from_ms = since_ms + tenure.from_ns // NS_PER_MS
-    if tenure.until_ns is None:
-        return TenureSpan(lock, tenure.pod, from_ms, expiry_ms, tenure.token, expired=expiry_ms is not None)
-    until_ms = since_ms + tenure.until_ns // NS_PER_MS
+    if expiry_ms is not None and not (tenure.released or tenure.expired):
+        return TenureSpan(lock, tenure.pod, from_ms, expiry_ms, tenure.token, expired=True)
+    until_ms = None if tenure.until_ns is None else since_ms + tenure.until_ns // NS_PER_MS
     return TenureSpan(lock, tenure.pod, from_ms, until_ms, tenure.token, expired=tenure.expired)

@@ -65,7 +65,7 @@ export function describeCauseAt(history: History, lock: Lock, atMs: number): str
   // A kill may be over long before the lease is.
   const stop = findStop(faults, holder, atMs)
     ?? findStop([...history.faults.values()].filter((fault) => mayConcern(fault, lock.system) && isKillDuring(fault, tenure, atMs)), holder, atMs);
-  const isCutOff = faults.some((fault) => fault.members?.includes(holder.name) && getEdges(fault).some((edge) => edge.state !== "slow"));
+  const isCutOff = describeMissingMajority({ ...lock, pods: [holder, ...pods.filter(isServer)] }, faults, atMs) !== undefined;
   const kind = stop ?? (isCutOff ? "cut-off" : undefined);
   return kind ? `the ${kind} holder’s lease is still running` : "the holder’s lease is still running";
 }

@@ -26,6 +26,8 @@ export interface FaultBar extends Interval {
   /** What the fault hits, such as `holder` or `3 of 5 servers`. */
   subject: string;
   effect: string;
+  /** Where a trigger found the pod, such as `just before a write`. */
+  timing?: string;
 }
 
 export type Tenure = TenureSpan & Interval;
@@ -67,13 +69,19 @@ export function buildFaultBar(lock: Lock, fault: Fault, nowMs: number): FaultBar
   const onsetsMs = fault.onsets?.filter((onset) => names.has(onset.member)).map((onset) => onset.beganMs) ?? [fault.beganMs ?? nowMs];
   const interval = { fromMs: Math.min(...onsetsMs), untilMs: Math.min(nowMs, fault.endedMs ?? fault.endsMs ?? nowMs) };
   const subject = describePods(lock, new Set(lock.pods.filter((pod) => affectsMember(fault, pod, nowMs)).map((pod) => pod.name)));
-  if (fault.makes) return subject ? { ...interval, subject, effect: fault.makes } : undefined;
+  if (fault.makes) return subject ? { ...interval, subject, effect: fault.makes, timing: fault.timing } : undefined;
   const edges = getEdges(fault).filter(({ source, target }) => names.has(source) || names.has(target));
   if (!edges.length) return undefined;
   if (edges.every((edge) => edge.state === "slow")) return { ...interval, subject: subject && `links of ${subject}`, effect: "degraded" };
-  // The other side of a cut has no fault: it only misses the pods of other locks.
   const ownEdges = edges.filter(({ source, target }) => names.has(source) && names.has(target));
-  if (!subject) return ownEdges.length ? { ...interval, subject: "links", effect: "cut" } : undefined;
+  if (!ownEdges.length) {
+    // A pod that misses only the pods of other locks notices nothing.
+    const guard = lock.system.members?.find((member) => member.place === "guard")?.name;
+    const cutPods = edges.filter(({ source, target }) => source === guard || target === guard).flatMap(({ source, target }) => [source, target]);
+    const clients = describePods({ ...lock, pods: lock.pods.filter((pod) => !isServer(pod)) }, new Set(cutPods));
+    return clients ? { ...interval, subject: clients, effect: "cut off from the storage" } : undefined;
+  }
+  if (!subject) return { ...interval, subject: "links", effect: "cut" };
   const hit = new Set(fault.members);
   const peers = new Set(ownEdges.flatMap(({ source, target }) => [source, target]).filter((name) => !hit.has(name)));
   const isPartial = lock.pods.some((pod) => isServer(pod) && !hit.has(pod.name) && !peers.has(pod.name));
@@ -133,7 +141,7 @@ export function buildCharts(history: History, system: System, shown: Interval): 
   });
 }
 
-/** A part of a run that gets a picture of its own: faults that overlap in time, and what follows until the next. */
+/** A part of a run that gets a picture of its own: faults that share a title or else overlap in time, and what follows until the next. */
 export interface Episode extends Interval {
   faults: Fault[];
 }
@@ -154,7 +162,7 @@ export function splitIntoEpisodes(history: History, system: System): Episode[] {
   for (const fault of faults) {
     const last = episodes.at(-1);
     const startMs = (fault.beganMs ?? 0) - LEAD_IN_MS;
-    if (last?.faults.some(({ endedMs = Infinity }) => endedMs > startMs)) last.faults.push(fault);
+    if (last?.faults.some(({ title, endedMs = Infinity }) => (fault.title ? title === fault.title : endedMs > startMs))) last.faults.push(fault);
     else {
       if (last) last.untilMs = startMs;
       episodes.push({ fromMs: last ? startMs : Math.max(fromMs, startMs - LEAD_IN_MS), untilMs, faults: [fault] });

@@ -9,7 +9,7 @@ import { measureText } from "../../ui/text.ts";
 import type { Range } from "../picture.ts";
 import { isServer } from "./causes.ts";
 import type { FaultBar, Interval, LockChart, Tenure, Write } from "./chart-model.ts";
-import { buildNotes, formatSeconds, getLengthMs } from "./notes.ts";
+import { buildNotes, explainsAll, formatSeconds, getLengthMs } from "./notes.ts";
 
 /** The widths in em for which locks.css has a class `needs-N`. */
 const LABEL_WIDTHS = [2, 3, 4, 5, 6, 7, 8, 10, 12, 14, 16, 18, 21, 25, 30];
@@ -58,7 +58,8 @@ function drawFaultLanes(range: Range, faults: readonly FaultBar[]): HTMLElement[
     else rows.push([fault]);
   }
   return rows.flatMap((row, index) => drawLane(index ? "" : "fault", row.flatMap((bar, position) => {
-    const wordings = [`${bar.subject} ${bar.effect}`.trim(), bar.effect];
+    const what = `${bar.subject} ${bar.effect}`.trim();
+    const wordings = [...(bar.timing ? [`${what} ${bar.timing}`] : []), what, bar.effect];
     // A kill is too short for its label.
     if (toShare(range, bar.untilMs) - toShare(range, bar.fromMs) > 0.15) return [drawBox(range, "fault", bar, ...wordings)];
     return [drawBox(range, "fault", bar), drawBox(range, "remark", { fromMs: bar.untilMs, untilMs: row[position + 1]?.fromMs ?? range.toMs }, ...wordings)];
@@ -78,7 +79,7 @@ function drawTenures(range: Range, tenures: readonly Tenure[], writes: readonly 
     if (!tenure.expired) return [bar];
     const write = writes.find(({ own }) => own === tenure);
     const after = { fromMs: tenure.untilMs, untilMs: write?.atMs ?? drawn[index + 1]?.fromMs ?? range.toMs };
-    const wordings = write ? [`lease ran out, but its write with ${token} is still to come`, "lease ran out, write still to come"] : [];
+    const wordings = write ? ["lease ran out, but its write is still to come", "lease ran out, write still to come"] : [];
     return [bar, drawBox(range, write ? "expired unaware" : "expired", after, ...wordings, "lease ran out", "expired")];
   });
 }
@@ -98,7 +99,7 @@ function drawStorage(range: Range, writes: readonly Write[], holder?: string): H
     ];
     if (!next) return boxes;
     const newer = next.token === highestToken ? `token ${highestToken}` : `tokens ${next.token} to ${highestToken}`;
-    let wordings = token === undefined ? ["sees no tokens, so it cannot order the holders", "sees no tokens"] : ["sees no higher token"];
+    let wordings = token === undefined ? ["sees no tokens, so it cannot order the holders", "sees no tokens", "no tokens"] : ["sees no higher token"];
     if (!accepted) wordings = highestToken ? [`sees the newer ${newer}`, newer, `sees ${highestToken}`] : ["sees newer tokens"];
     return [drawBox(range, "seen", { fromMs: Math.max(next.fromMs, writes[index - 1]?.atMs ?? 0), untilMs: atMs }, ...wordings), ...boxes];
   });
@@ -111,7 +112,7 @@ function drawLock(range: Range, chart: LockChart): HTMLElement {
     drawTenures(range, tenures.filter(({ member }) => lock.pods.some((pod) => pod.name === member && pod.place === place)), writes);
   const waits = outages.map((outage) => {
     const wait = `wait ${formatSeconds(getLengthMs(outage))}`;
-    const reasons = outage.causes.toSorted((a, b) => b.ms - a.ms).slice(0, 1).map(({ text }) => `${wait}: ${text}`);
+    const reasons = outage.causes.filter((cause) => explainsAll(cause, outage)).map(({ text }) => `${wait}: ${text}`);
     return drawBox(range, "outage", outage, ...reasons, wait, "wait");
   });
   const clashes = thinOut(overlaps, (overlap) => toShare(range, overlap.fromMs), MIN_TENURE_DISTANCE).map((overlap) => drawBox(range, "clash", overlap));

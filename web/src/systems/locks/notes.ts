@@ -2,6 +2,7 @@
 
 import type { Tone } from "../../model/contract.ts";
 import { formatNumber } from "../../model/format.ts";
+import type { Cause } from "./causes.ts";
 import type { Interval, LockChart, Outage, Write } from "./chart-model.ts";
 
 export interface Note {
@@ -16,12 +17,14 @@ export const getLengthMs = ({ fromMs, untilMs }: Interval): number => untilMs - 
 /** A cause that applied for less than this share of an outage is given with its own length. */
 const WHOLE_SHARE = 0.85;
 
+export const explainsAll = ({ ms }: Cause, outage: Outage): boolean => ms >= WHOLE_SHARE * getLengthMs(outage);
+
 function describeOutage(outage: Outage): Note {
   const lengthMs = getLengthMs(outage);
-  const causes = outage.causes.map(({ text, ms }) => (ms < WHOLE_SHARE * lengthMs ? `${text} (${formatSeconds(ms)} of that)` : text));
+  const causes = outage.causes.map((cause) => (explainsAll(cause, outage) ? cause.text : `${cause.text} (${formatSeconds(cause.ms)} of that)`));
   return {
     tone: "warn",
-    headline: `Unavailable for ${formatSeconds(lengthMs)}${outage.ongoing ? " so far" : ""}`,
+    headline: `${outage.waited ? "Clients waited" : "Unavailable for"} ${formatSeconds(lengthMs)}${outage.ongoing ? " so far" : ""}`,
     why: causes.join(", then ") || "nobody got the lock",
   };
 }
@@ -42,13 +45,14 @@ function describeWrites(writes: readonly Write[]): Note[] {
   return [{ tone: "bad", headline: `✗ ${subject} accepted`, why }];
 }
 
-/** Returns notes on the longest and the latest outage, on two holders, and on late writes. */
+/** Returns notes on the longest outage of each cause and a current one, on two holders, and on late writes. */
 export function buildNotes({ outages, overlaps, writes }: LockChart): Note[] {
-  const longest = outages.toSorted((a, b) => getLengthMs(b) - getLengthMs(a))[0];
+  const byLength = outages.toSorted((a, b) => getLengthMs(a) - getLengthMs(b));
+  const longest = new Set(new Map(byLength.map((outage) => [outage.causes[0]?.text, outage])).values());
   const times = overlaps.length > 1 ? `, ${formatNumber(overlaps.length)} times` : "";
   const twoHolders: Note = { tone: "bad", headline: `✗ Two holders at once${times}`, why: "the lock was given out while another client’s lease was still valid" };
   return [
-    ...outages.filter((outage) => outage === longest || outage === outages.at(-1)).map(describeOutage),
+    ...outages.filter((outage) => longest.has(outage) || outage.ongoing).map(describeOutage),
     ...(overlaps.length ? [twoHolders] : []),
     ...describeWrites(writes.filter((write) => write.accepted)),
     ...describeWrites(writes.filter((write) => !write.accepted)),

@@ -187,6 +187,8 @@ class Fault(Document, frozen=True, tag="fault", tag_field="type"):
     """The compact form that replaces `edges` if there are more than 512."""
     nodes: tuple[str, ...] = ()
     """The machines on which it acts as a whole. It then concerns every system with a member there."""
+    title: str = ""
+    """The fault's title in the scenario's timeline. Only a replay has it."""
 
 
 class PhaseSpan(Document, frozen=True):

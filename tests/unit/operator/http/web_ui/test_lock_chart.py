@@ -6,6 +6,7 @@ import pytest
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.locks import GuardEvidence, LeaseExpiry
+from faultlab.contract.locks import KILLED
 from faultlab.contract.web_ui import Holds, Mark
 from faultlab.contract.web_ui.locks import TenureSpan
 from faultlab.history.events import Event
@@ -52,11 +53,15 @@ def test_the_timeline_has_every_acquisition_and_the_leases_that_the_guard_saw_en
     assert sorted(outage.lock for outage in timeline.outages) == ["etcd", "redis"]
 
 
-def test_a_killed_holders_tenure_ends_when_the_guard_saw_its_lease_run_out() -> None:
+@pytest.mark.parametrize("comes_back", [False, True])
+def test_a_killed_holders_tenure_ends_when_the_guard_saw_its_lease_run_out(comes_back: bool) -> None:
     history = [
         Event(0, "invoke", "acquire", "etcd", None, 0, member="holder"),
         Event(0, "ok", "acquire", "etcd", ["holder/0-1", 7], 10**9, member="holder"),
     ]
+    if comes_back:
+        history.append(Event(0, "invoke", "release", "etcd", ["holder/0-1", 7], 10**9, member="holder"))
+        history.append(Event(0, "ok", "release", "etcd", ["holder/0-1", 7], 10**9, error=KILLED))
     mark = Mark(8010, "LeaseExpired", "", facts=LeaseExpiry("etcd", "holder/0-1", 10).as_json())
     assert build_timeline([mark], history, 5000).tenures == (
         TenureSpan("etcd", "holder", 6000, 8000, 7, expired=True),
