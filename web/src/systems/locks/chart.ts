@@ -59,7 +59,7 @@ function drawFaultLanes(range: Range, faults: readonly FaultBar[]): HTMLElement[
   }
   return rows.flatMap((row, index) => drawLane(index ? "" : "fault", row.flatMap((bar, position) => {
     const what = `${bar.subject} ${bar.effect}`.trim();
-    const wordings = [...(bar.timing ? [`${what} ${bar.timing}`] : []), what, bar.effect];
+    const wordings = [...(bar.timing ? [`${what} ${bar.timing}`] : []), what, bar.effect, ...(bar.effect.startsWith("cut ") ? ["cut"] : [])];
     // A kill is too short for its label.
     if (toShare(range, bar.untilMs) - toShare(range, bar.fromMs) > 0.15) return [drawBox(range, "fault", bar, ...wordings)];
     return [drawBox(range, "fault", bar), drawBox(range, "remark", { fromMs: bar.untilMs, untilMs: row[position + 1]?.fromMs ?? range.toMs }, ...wordings)];
