@@ -36,7 +36,7 @@ def with_secrets(scenario: Document, options: Sequence[str], *, gets_locustfile:
     if not isinstance(load, dict) or not (gets_locustfile or load.get(field)):
         raise CliError(
             "--secret gives variables to a Locust file: add --locustfile FILE to a scenario with a load. For "
-            "a store's login, use --set load.clientAuth.secretName=SECRET"
+            "a store's login, use --set load.clientAuth.secretName=SECRET. A lock gets no Secrets"
         )
     code_spec = load[field] = load.get(field) or {}
     if not isinstance(code_spec, dict) or not isinstance(code_spec.get("secrets") or [], list):

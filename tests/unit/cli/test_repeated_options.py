@@ -30,7 +30,7 @@ def test_every_option_with_a_value_keeps_both_values_or_refuses_the_second():
             assert refusal.value.exit_code == 2
             refused.add((command.name, option.opts[0]))
     assert {("run", "--locustfile"), ("find", "--locustfile")} <= kept
-    assert {("run", "--client"), ("find", "--openapi"), ("test", "--bin"), ("raft", "--seeds")} <= refused
+    assert {("run", "--seed"), ("find", "--openapi"), ("test", "--bin"), ("raft", "--seeds")} <= refused
 
 
 def test_the_same_value_may_be_repeated():
