@@ -69,6 +69,8 @@ class Lock:
         ledger = max((e["value"]["open"] for e in self.of("contents", "ok")), key=lambda e: e["writes"])[
             "ledger"
         ]
+        if writer not in ledger:  # A long run's ledger has dropped it.
+            ledger = [e["value"][0] for e in self.of("guarded", "ok")]
         refused = {e["value"][0] for e in self.of("guarded", "ok") if not e["value"][2]}
         earlier = [hold for hold in ledger[: ledger.index(writer)] if hold not in refused]
         return f'"{earlier[-1]}"' if earlier else "empty"

@@ -1493,10 +1493,10 @@ spec:
                       maxLength: 80
                       minLength: 1
                       type: string
-                      description: 'For a LockComparison: begins a row of the run''s table, which also
-                        covers the following entries without a title. It counts as tested if all of its
-                        faults were active at one time. If no entry has a title, each group of overlapping
-                        faults is a row.'
+                      description: 'In a comparison of locks: begins a row of the run''s table, which
+                        also covers the following entries without a title. It counts as tested if all
+                        of its faults were active at one time. If no entry has a title, each group of
+                        overlapping faults is a row.'
                     idleTarget:
                       type: boolean
                       description: True if the fault's target is idle on purpose, as a standby is. Otherwise

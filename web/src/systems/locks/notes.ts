@@ -21,7 +21,7 @@ export const explainsAll = ({ ms }: Cause, outage: Outage): boolean => ms >= WHO
 
 function describeOutage(outage: Outage): Note {
   const lengthMs = getLengthMs(outage);
-  const causes = outage.causes.map((cause) => (explainsAll(cause, outage) ? cause.text : `${cause.text} (${formatSeconds(cause.ms)} of that)`));
+  const causes = outage.causes.map((cause) => (explainsAll(cause, outage) ? cause.text : `${cause.text} for ${formatSeconds(cause.ms)}`));
   return {
     tone: "warn",
     headline: `${outage.waited ? "Clients waited" : "Unavailable for"} ${formatSeconds(lengthMs)}${outage.ongoing ? " so far" : ""}`,
