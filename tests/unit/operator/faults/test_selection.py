@@ -137,7 +137,10 @@ def test_a_role_of_the_systems_own_means_all_who_have_it_and_a_part_narrows_it()
     ("target", "expected"),
     [
         ({"role": "holder", "part": "redlock"}, r"part redlock.*one of redis, etcd"),
-        ({"role": "guard", "part": "etcd"}, r"role guard.*one of server, clients, holder"),
+        (
+            {"role": "guard", "part": "etcd"},
+            r"role guard.*one of server, majority, firstServer, minority, clients, holder",
+        ),
         ({"role": "leader", "part": "etcd"}, "leave part out"),
     ],
 )
