@@ -18,8 +18,9 @@ from faultlab.contract.addresses import format_host_port
 
 POLL_S: Final = 0.005
 """How long to wait for one server before checking whether the others have replied."""
-IDLE_S: Final = 0.01
-"""A connection used this recently is assumed to be open; if it is not, one attempt fails."""
+IDLE_S: Final = 1.0
+"""A connection used this recently is assumed to be open; if it is not, one command to that server fails.
+Checking before each of a waiting client's attempts would make them much more expensive."""
 _READ_BUFFER_BYTES: Final = 4096
 """Smaller than redis-py's default, since a process may have thousands of connections."""
 
@@ -83,12 +84,13 @@ class Servers:
             # A server that still owes earlier replies is the least likely to send the next one.
             pending.sort(key=lambda server: server.unanswered)
             wait_s = max(0.0, left_s if len(pending) == 1 else min(left_s, POLL_S))
+            # Read all that have come, even beyond a quorum: Redlock sends no release if all have refused.
             for server in pending:
                 server.receive(wait_s)
                 wait_s = 0.0
-                replies = [server.reply for server in self._servers]
-                if quorum and _is_decided(replies, quorum):
-                    return replies
+            replies = [server.reply for server in self._servers]
+            if quorum and _is_decided(replies, quorum):
+                return replies
             if left_s <= 0:
                 for server in pending:
                     server.time_out()

@@ -90,8 +90,8 @@ def test_a_server_that_has_stopped_reading_blocks_no_write(three: list[Server]) 
     with Servers([server.address for server in three], FOREVER_S) as servers:
         servers.send("PING")
         pause(three[0])
-        for _ in range(16):  # more than the kernel buffers
-            assert servers.send("SET", "large", "x" * 2**20, quorum=2)[1:] == [b"OK", b"OK"]
+        for _ in range(512):  # more than the kernel buffers
+            assert servers.send("SET", "large", "x" * 2**14, quorum=2)[1:] == [b"OK", b"OK"]
 
 
 def test_a_command_whose_reply_is_lost_is_not_sent_again(three: list[Server]) -> None:
