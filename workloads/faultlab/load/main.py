@@ -1,6 +1,7 @@
 """`faultlab-load --config FILE`: checks the configuration, then becomes Locust."""
 
 import argparse
+import faulthandler
 import os
 import re
 import secrets
@@ -37,6 +38,7 @@ from faultlab.masking.load import SECRETS, find_placeholder_problem, mask_output
 
 EPILOG = "Locust's page is on the port; beside it /faultlab/status, /faultlab/finish, /faultlab/history."
 JOIN_KEY_BYTES = 32
+YEAR_S = 365 * 24 * 3600
 
 
 def main() -> None:
@@ -89,6 +91,7 @@ def _take_join_key(config: LoadConfig) -> bytes:
 
 def _become_locust(config: LoadConfig, options: argparse.Namespace, secret: bytes) -> None:
     """Prepares the user's files, and then runs Locust's own `main` in this process."""
+    faulthandler.enable()  # A crash in C code would otherwise leave nothing but an exit code.
     master_host = os.environ.get(MASTER_HOST, "")
     if master_host:
         # A container's first process ignores a signal that it has no handler for. Locust sets its own late.
@@ -109,10 +112,14 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace, secret: byte
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
     sys.argv = ["locust", *_build_locust_arguments(config, options, master_host)]
     import_locust("locust.main")  # patches everything, so only after the checks
+    import gevent
     from locust.main import main as locust_main
 
     from faultlab.load import joining
 
+    # The resolver's threads stay. When one ends, greenlet changes its state without the GIL, and under
+    # Python 3.15 the garbage collector reads that state to decide whether to clear a greenlet's frames.
+    gevent.config.threadpool_idle_task_timeout = YEAR_S  # gevent refuses its own -1 for "never".
     joining.install(config, secret, is_worker_pod=bool(master_host))
     locust_main()
 

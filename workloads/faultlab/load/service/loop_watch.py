@@ -81,6 +81,8 @@ class LoopWatch:
         self._samples: deque[Sample] = deque(maxlen=MAX_SAMPLES)
         self._due_ns = time.monotonic_ns()
         """When the loop should next wake `_measure_delays`."""
+        self._was_running = False
+        """Whether the load was running when the loop last woke it. Only then can a delay be a stall."""
 
     def start(self) -> None:
         """Starts the sampling thread, and the greenlet that measures the loop's delays."""
@@ -94,10 +96,10 @@ class LoopWatch:
         delays: deque[tuple[int, int]] = deque()
         while True:
             self._due_ns = time.monotonic_ns() + SAMPLE_NS
-            was_running = self._is_running()
+            self._was_running = self._is_running()
             gevent.sleep(SAMPLE_NS / 1e9)
             now_ns = time.monotonic_ns()
-            if was_running and now_ns - self._due_ns >= SHORT_DELAY_NS:
+            if self._was_running and now_ns - self._due_ns >= SHORT_DELAY_NS:
                 delays.append((self._due_ns, now_ns))
             # Only a sample from after a delay knows how long the thread waited for a core in it. A stall
             # must be reported even if none comes.
@@ -119,7 +121,9 @@ class LoopWatch:
             # If a call has held the GIL, this thread gets it as that call returns, still at the same line.
             now = self._read_counters(own_schedstat)
             due_ns = self._due_ns
-            location, greenlet = self._locate() if now.at_ns > due_ns else (None, 0)
+            # Another thread's frames are read only if a stall or the log can use them.
+            needs_line = now.at_ns - due_ns > (0 if self._was_running else LOGGED_AFTER_NS)
+            location, greenlet = self._locate() if needs_line else (None, 0)
             self._samples.append(_build_sample(before, now, location, greenlet))
             before = now
             if location and now.at_ns - due_ns > LOGGED_AFTER_NS and logged_ns != due_ns:

@@ -20,7 +20,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
+from faultlab.load.main import YEAR_S
 
+from tests.support.polling import wait_until
 from tests.support.sentences import Mentioning, assert_mentions
 from tests.unit.workloads.load.program import COMMAND, fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import SLOW_S, Service, serving
@@ -138,6 +140,22 @@ def _requests(base: str) -> dict[str, list[Operation]]:
 
 def _at_least(count: int, outcome: str = "ok") -> Callable[[dict[str, Any]], bool]:
     return lambda status: status[outcome] >= count
+
+
+def test_a_crash_leaves_a_traceback_in_the_log(tmp_path: Path, unused_tcp_port: int) -> None:
+    config = _config(tmp_path, 9, "import faulthandler\nfaulthandler._sigsegv()")
+    with running(config, unused_tcp_port):
+        wait_until(
+            (tmp_path / "load.log").read_text, holds=lambda log: 'locustfile.py", line 2 in <module>' in log
+        )
+    assert "Segmentation fault" in (tmp_path / "load.log").read_text()
+
+
+def test_the_threads_of_the_resolver_outlast_the_load(tmp_path: Path, unused_tcp_port: int) -> None:
+    code = "import gevent\nprint('idle for', gevent.get_hub().threadpool._idle_task_timeout)"
+    with running(_config(tmp_path, 9, code), unused_tcp_port):
+        log = wait_until((tmp_path / "load.log").read_text, holds=lambda log: "idle for" in log)
+    assert f"idle for {YEAR_S}" in log
 
 
 @pytest.mark.parametrize("workers", [1, pytest.param(2, marks=pytest.mark.soak)])
