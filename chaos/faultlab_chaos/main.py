@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import gc
+import importlib
 import logging
 import os
 import resource
@@ -146,6 +147,7 @@ async def _serve(
 ) -> None:
     """Serves the agent's HTTP API until SIGTERM or SIGINT arrives."""
     with fast_imports():
+        import_package_lazily("aiohttp")  # Its client takes 6 MB, and is needed only at the end.
         from aiohttp import web
 
         from faultlab_chaos.agent.server import Agent
@@ -244,6 +246,16 @@ def fast_imports() -> Iterator[None]:
     finally:
         gc.freeze()
         gc.enable()
+
+
+def import_package_lazily(name: str) -> None:
+    """Imports a package, and defers each import of its `__init__` until the imported name is used."""
+    mode = sys.get_lazy_imports()
+    sys.set_lazy_imports("all")
+    try:
+        importlib.import_module(name)
+    finally:
+        sys.set_lazy_imports(mode)
 
 
 if __name__ == "__main__":

@@ -483,7 +483,7 @@ async def test_what_the_kernel_can_do_is_reported_with_a_message_each(node: Node
     assert {"netem", "ptrace"} <= set(able)
 
 
-async def test_repeated_puts_for_five_pods_leave_the_agent_under_66_mb_and_40_descriptors(
+async def test_repeated_puts_for_five_pods_leave_the_agent_under_64_mb_and_40_descriptors(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if "COVERAGE_PROCESS_CONFIG" in os.environ:  # coverage.py would add its own memory to the agent's.
@@ -500,7 +500,7 @@ async def test_repeated_puts_for_five_pods_leave_the_agent_under_66_mb_and_40_de
     await node.probe([(pods[0], pods[1])])
     await node.ask(wire.Capabilities, "GET", "/v1/capabilities")
     resident_kb, descriptors = node.agent_size()
-    assert resident_kb < 66_000
+    assert resident_kb < 63_400
     assert descriptors < 40
 
 

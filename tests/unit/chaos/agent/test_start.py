@@ -79,6 +79,18 @@ assert gc.isenabled()
     subprocess.run([sys.executable, "-c", script], check=True)
 
 
+def test_the_http_client_is_imported_only_when_it_is_used() -> None:
+    script = """
+import sys
+from faultlab_chaos.main import import_package_lazily
+import_package_lazily("aiohttp")
+import aiohttp, faultlab_chaos.agent.server
+assert "aiohttp.client" not in sys.modules
+assert aiohttp.ClientSession is sys.modules["aiohttp.client"].ClientSession
+"""
+    subprocess.run([sys.executable, "-c", script], check=True)
+
+
 async def test_checks_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.MonkeyPatch) -> None:
     adopted = InjectionsStatus((InjectionState("cut", "lab", PodRef("", "", ""), True),))
     node = Mock()
