@@ -11,14 +11,16 @@ import sys
 from itertools import chain
 from typing import Annotated
 
-import typer
+from faultlab.garbage_collector import fast_imports
 
-from faultlab import __version__
-from faultlab.add_ons import ADD_ONS
-from faultlab_cli.commands import lazy
-from faultlab_cli.errors import CliError
-from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED, OutputClosed
-from faultlab_cli.terminal.escaping import escape_controls
+with fast_imports():
+    import typer
+
+    from faultlab import __version__
+    from faultlab.add_ons import ADD_ONS
+    from faultlab_cli.commands import lazy
+    from faultlab_cli.errors import CliError
+    from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED, OutputClosed
 
 _YOUNG_OBJECTS = 20_000
 """The garbage collector's first threshold."""
@@ -165,6 +167,8 @@ def _advise_on_examples() -> None:
 
 def _print_error(error: CliError) -> None:
     """Prints the error to stderr after a red "faultlab: ", with control characters escaped."""
+    from faultlab_cli.terminal.escaping import escape_controls
+
     name = typer.style("faultlab: ", fg=typer.colors.RED)
     typer.echo(
         name + escape_controls(str(error)), err=True, color=False if os.environ.get("NO_COLOR") else None

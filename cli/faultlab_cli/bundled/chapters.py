@@ -1,7 +1,6 @@
 """The chapters of the scenario library, in the order of a course on distributed systems."""
 
 from collections.abc import Mapping
-from fnmatch import fnmatchcase
 from typing import Final
 
 PUBLISHED_FINDINGS: Final = "Published findings"
@@ -26,7 +25,7 @@ CHAPTERS: Final[Mapping[str, str]] = {
     "Common Interview Questions: Distributed Locks": "lock-* redlock-* late-write",
     PUBLISHED_FINDINGS: "nats-* mongodb-* mysql-* kafka-*",
 }
-"""The names or patterns of each chapter's scenarios. The longest match wins."""
+"""The names of each chapter's scenarios, or patterns with one `*`. The longest match wins."""
 OTHER: Final = "Other"
 
 
@@ -34,5 +33,11 @@ def find_chapter(scenario: str) -> str:
     """Returns the title of the chapter whose longest pattern matches the scenario's name, or else OTHER."""
     matches: list[tuple[int, str]] = []
     for chapter, patterns in CHAPTERS.items():
-        matches += [(len(pattern), chapter) for pattern in patterns.split() if fnmatchcase(scenario, pattern)]
+        matches += [(len(pattern), chapter) for pattern in patterns.split() if _matches(scenario, pattern)]
     return max(matches)[1] if matches else OTHER
+
+
+def _matches(name: str, pattern: str) -> bool:
+    """Returns whether the pattern fits the name. `fnmatch` would compile a regex for each of them."""
+    prefix, star, suffix = pattern.partition("*")
+    return name.startswith(prefix) and name.endswith(suffix) if star else name == pattern

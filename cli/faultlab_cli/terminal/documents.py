@@ -5,8 +5,6 @@
 from enum import StrEnum
 from typing import Any
 
-from faultlab_cli.terminal.escaping import escape_json
-
 
 class Output(StrEnum):
     """The values of `--output`."""
@@ -20,6 +18,8 @@ def print_document(document: Any, output: Output) -> None:
     """Prints plain data or msgspec Structs on standard output, as YAML or else as JSON."""
     import msgspec
     import typer
+
+    from faultlab_cli.terminal.escaping import escape_json
 
     if output is Output.yaml:
         typer.echo(to_yaml(msgspec.to_builtins(document)), nl=False)
