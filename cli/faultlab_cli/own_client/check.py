@@ -91,7 +91,8 @@ def guess_workload(file: Path) -> str:
     best = [name for name, share in shares.items() if share == max(shares.values())]
     if len(best) > 1:
         raise CliError(
-            f"{file} does not define one workload's methods: add --workload with one of {', '.join(best)}"
+            f"{file} does not define one workload's methods: add --workload with one of {', '.join(best)}; "
+            "or, for a lock, name the class Lock"
         )
     return best[0]
 

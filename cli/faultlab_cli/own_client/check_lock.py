@@ -27,7 +27,7 @@ def try_locally(
     """Imports the lock into this process, and tries it. Tells `notify` whether it works, and returns that."""
     from faultlab.masking.load import SECRETS
     from faultlab.systems.locks.clients.own_lock import Mistake, OwnLock
-    from faultlab.systems.locks.clients.own_lock_setup import add_import_folders, try_lock
+    from faultlab.systems.locks.clients.own_lock_setup import add_import_folders, try_lock, try_renewal
 
     SECRETS.learn_options((), {})  # The shell's variables may have a login.
     path = file.absolute()
@@ -36,7 +36,8 @@ def try_locally(
     try:
         lock = OwnLock(path, path.parent, addresses)
         notify(f"{file} has the methods of a lock: {', '.join(sorted(lock.code.methods))}")
-        excludes = try_lock(lock, limit_s)
+        if excludes := try_lock(lock, limit_s):
+            try_renewal(lock)
     except Mistake as mistake:
         notify(f"The lock does not work: {mistake}")
         return False

@@ -66,6 +66,13 @@ FAULTS_NOT_STARTED: Final = Doubt(
     remedy="allow more time with `timeout`",
     invalidates=True,
 )
+ROW_NOT_STAGED: Final = Doubt(
+    name="rowNotStaged",
+    condition="The faults of a row in the table of locks were not all proven and active at one time.",
+    template='the row "{title}" was not tested, as its faults were never all in effect at once: {remedy}',
+    remedy="let the earlier faults last longer, or run it on a quieter machine or with fewer locks",
+    invalidates=True,
+)
 NEMESIS_IDLE: Final = Doubt(
     name="nemesisIdle",
     condition="The nemesis drew no fault that it could inject.",

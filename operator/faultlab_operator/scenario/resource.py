@@ -231,9 +231,9 @@ class TimelineEntry(Model):
     fault: Fault
     title: Annotated[str, Field(min_length=1, max_length=80)] | None = Field(
         default=None,
-        description="In a comparison of locks: begins a row of the run's table, which also covers the following "
-        "entries without a title. It counts as tested if all of its faults were active at one time. If no "
-        "entry has a title, each group of overlapping faults is a row.",
+        description="In a comparison of locks: begins a row of the run's table, which also covers the "
+        "following entries without a title. The run counts only if all of a row's faults were active at one "
+        "time. If no entry has a title, each group of overlapping faults is a row.",
     )
     idle_target: bool | None = Field(
         default=None,

@@ -127,6 +127,8 @@ class ReportSection(NamedTuple):
     """
     figures: tuple[Figure, ...] = ()
     """The system's figures for the summary, most important first, in addition to those of its checks."""
+    unstaged: tuple[str, ...] = ()
+    """The titles in the timeline whose faults were not all in effect at one time."""
     failover: tuple[float | None, str] | None = None
     """The failover of a system with many leaders in ms (None if there was none), and how it was measured."""
     elections: tuple[RunEvent, ...] | None = None

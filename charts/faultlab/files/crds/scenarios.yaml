@@ -1494,9 +1494,9 @@ spec:
                       minLength: 1
                       type: string
                       description: 'In a comparison of locks: begins a row of the run''s table, which
-                        also covers the following entries without a title. It counts as tested if all
-                        of its faults were active at one time. If no entry has a title, each group of
-                        overlapping faults is a row.'
+                        also covers the following entries without a title. The run counts only if all
+                        of a row''s faults were active at one time. If no entry has a title, each group
+                        of overlapping faults is a row.'
                     idleTarget:
                       type: boolean
                       description: True if the fault's target is idle on purpose, as a standby is. Otherwise

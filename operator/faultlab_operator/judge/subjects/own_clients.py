@@ -1,7 +1,9 @@
 """A scenario without a load, whose systems bring their own clients, as a comparison of locks does."""
 
 from collections.abc import Sequence
+from itertools import chain
 
+from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import mark_all_unmeasurable
@@ -25,8 +27,9 @@ class OwnClientsSubject:
         return []
 
     def find_doubts(self) -> list[Reason]:
-        """Returns no doubts, because only the systems' checks can judge their clients."""
-        return []
+        """Returns a doubt for each row that was not staged. The systems' checks judge their clients."""
+        titles = chain.from_iterable(section.unstaged for section in self._measured.report_sections.values())
+        return [doubts.ROW_NOT_STAGED.make_reason(title=title) for title in titles]
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         """Returns a description that has only the run's story, without figures or notes."""

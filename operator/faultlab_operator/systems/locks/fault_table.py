@@ -159,7 +159,7 @@ def _describe_safety(lock: str, cells: Sequence[LockCell]) -> str:
     accepted = list_rows("late writes accepted", lambda cell: cell.late_writes_accepted)
     refused = list_rows("late writes refused", lambda cell: cell.late_writes_refused)
     stuck = list_rows("never available again", lambda cell: not cell.recovered)
-    untested = list_rows("not tested", lambda cell: cell.state == "notTested")
+    untested = list_rows("not tested", lambda cell: cell.state == "notTested" and not cell.overlaps)
     if accepted:
         use = "is safe only for work that may be done twice"
     elif untested or not refused:

@@ -152,6 +152,7 @@ def build_report_section(run: SystemRun) -> ReportSection:
         tuple(rows),
         tuple(notes),
         tables=tuple(tables),
+        unstaged=tuple(row.title for row in fault_rows if not row.is_proven),
         timed=tuple(Sentence(incident.time_ns, incident.text) for incident in incidents),
         headline=tuple(headline[:2]),
         figures=(*expected_figures, *iter_step_figures(measured), *general_figures),

@@ -108,6 +108,7 @@ def test_without_titles_overlapping_faults_share_a_row_and_one_group_is_no_table
 def test_a_row_that_was_not_staged_whole_clears_no_lock(faults: list[Fault], fields: dict[str, Any]) -> None:
     section = build_section(build_script(), faults, **fields)
     assert [cell.state for cell in get_cells(section)] == ["notTested"]
+    assert section.unstaged == (() if "gaps" in fields else ("row",))
     assert "one holder" not in section.tables[0].rows[0][1]
 
 

@@ -218,6 +218,16 @@ def test_servers_that_start_again_empty_get_no_write_refused() -> None:
     assert section.events == ["TokensRestarted"]
 
 
+def test_a_counter_that_starts_again_hides_neither_the_earlier_holder_nor_its_write() -> None:
+    section = Section()
+    section.enter("mine", "clients/0-1", "180")
+    section.ask("LEAVE", "mine", "clients/0-1")
+    section.enter("mine", "holder/0-1", "181")
+    section.enter("mine", "clients/0-2", "1")
+    assert section.ask("WRITE", "mine", "holder/0-1", "x") == [1, 1]
+    assert {"TokensRestarted", "Overlap", "StaleWrite"} <= set(section.events)
+
+
 @pytest.mark.parametrize(("late", "lease_s"), [("b/0-1", 1.0), ("a/0-1", -1.0)])
 def test_an_entry_that_was_overtaken_does_not_lower_the_highest_token(late: str, lease_s: float) -> None:
     section = Section()

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from redis import Redis
@@ -13,7 +14,7 @@ from redis import Redis
 from faultlab.locks import Busy, Lost, Unsure
 from faultlab.systems.locks.clients import acquire_failpoint, own_lock_setup
 from faultlab.systems.locks.clients.own_lock import Mistake, OwnLock
-from faultlab.systems.locks.clients.own_lock_setup import try_lock
+from faultlab.systems.locks.clients.own_lock_setup import try_lock, try_renewal
 from faultlab_cli.own_client.new import render_starter_files
 
 from tests.support import ROOT
@@ -140,6 +141,18 @@ def test_the_trial_tells_a_lock_that_excludes_from_one_that_does_not(
     monkeypatch.setattr(own_lock_setup, "TRIAL_LEASE_S", 0)  # The second holder comes after the lease.
     with pytest.raises(Mistake, match="acquire waited"):
         try_lock(lock, 0)
+
+
+def test_a_renewal_that_does_not_keep_a_rival_out_is_a_mistake(
+    load: Load, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(
+        own_lock_setup, "time", SimpleNamespace(sleep=lambda _: None, monotonic=time.monotonic)
+    )
+    with pytest.raises(Mistake, match=r"renew returned True.*line 7"):
+        try_renewal(load("def renew(self, name, lease_s): return not HELD.clear()"))
+    monkeypatch.setattr(own_lock_setup, "TRIAL_LEASE_S", 0.01)
+    try_renewal(load("def renew(self, name, lease_s): return True"))
 
 
 def test_a_fault_inside_acquire_lands_between_the_classs_requests(

@@ -46,8 +46,9 @@ def set_up(config: LockersConfig, on_mistake: Callable[[str], object]) -> OwnLoc
             [str(source.file.parent), ".", *code.env.get("PYTHONPATH", "").split(":"), *PACKAGES]
         )
         lock = OwnLock(source.file, source.root, urlsplit(config.url).netloc.split(","))
-        if needs_trial:
-            try_lock(lock, TRIAL_TIMEOUT_S)  # The run's checks judge a lock that does not exclude.
+        # The run's checks judge a lock that does not exclude.
+        if needs_trial and try_lock(lock, TRIAL_TIMEOUT_S):
+            try_renewal(lock)
     except (LocustfileError, Mistake, ValueError) as error:  # The last is a variable's name with a `=`.
         on_mistake(sanitize_text(reword_for_field(str(error), LOCK_FIELD)))
         return None
@@ -86,6 +87,28 @@ def try_lock(lock: OwnLock, timeout_s: float) -> bool:
             if time.monotonic() >= deadline:
                 raise Mistake(f"it kept failing for {timeout_s:g} s before any fault: {problem}")
             time.sleep(_PAUSE_S)
+
+
+def try_renewal(lock: OwnLock) -> None:
+    """Raises Mistake if a rival gets the lock during a renewed lease. Takes less than two trial leases.
+
+    No fault shows that, since a holder under a fault cannot renew at all.
+    """
+    if "renew" not in lock.code.methods:
+        return
+    name = f"trial-{secrets.token_hex(4)}"
+    with lock.create_locker() as first, lock.create_locker() as second, suppress(Busy, Lost, Unsure):
+        hold = first.acquire(name, TRIAL_LEASE_S, 0)
+        time.sleep(0.7 * TRIAL_LEASE_S)
+        hold = first.extend(hold, TRIAL_LEASE_S)
+        # A server's clock may run a little fast, so the lease's last tenth does not count.
+        until = hold.valid_until - 0.1 * TRIAL_LEASE_S
+        second.acquire(name, TRIAL_LEASE_S, until - time.monotonic())
+        if time.monotonic() < until:
+            raise Mistake(
+                "renew returned True, but another client got the lock during the new lease "
+                f"({lock.code.locate_method('renew')}): let the lease last lease_s from now"
+            )
 
 
 def _try_once(lock: OwnLock, first: OwnLocker, second: OwnLocker) -> bool:

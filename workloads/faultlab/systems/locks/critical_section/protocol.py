@@ -167,10 +167,8 @@ class Section:
             raise ValueError("the guard has not seen this holder enter, and may have restarted since")
         return tenure
 
-    def forget_tenures(self) -> None:
-        """Forgets all tenures and the highest token, but keeps the counts."""
-        self.tenures.clear()
-        self.inside.clear()
+    def forget_tokens(self) -> None:
+        """Accepts low tokens again. Whoever is inside stays inside, and may still overlap or write late."""
         self.latest.clear()
         self.highest_token = 0
 
@@ -364,7 +362,7 @@ class Guard(ProtocolRole[NoState]):
             message = f"{pod} is back after {away_ms / 1000:.1f} s, and has the lock again"
             self._announce(HOLDER_RETURNED, message, Recovery(lock, away_ms))
         if token is not None and token < (previous.token or 0):
-            section.forget_tenures()
+            section.forget_tokens()
             self._announce(TOKENS_RESTARTED, f"{lock} lost its data: its tokens start again at {token}")
 
     @property
