@@ -49,4 +49,4 @@ class SystemRun(NamedTuple):
     name: str = ""
     """The system's name."""
     timeline: Sequence[tuple[str, str]] = ()
-    """For each entry of the scenario's timeline, its title or an empty string, and the name of its fault."""
+    """The title, which may be empty, and the fault's name of each entry in the scenario's timeline."""

@@ -20,13 +20,16 @@ from faultlab_operator.systems.locks.tenures import UNUSUAL_NS, Tenure
 
 TITLE: Final = "Each fault on each lock"
 
+type _Group = tuple[str, list[str]]
+"""A row's title, and the names of its faults."""
+
 
 class Row(NamedTuple):
     """Faults that are staged together."""
 
     title: str
     faults: list[FaultRecord]
-    """Those that were injected and healed."""
+    """The row's faults that were injected and healed."""
     is_proven: bool
     """Whether all of the row's faults were seen to take effect; if it has a title, also all at once."""
     start_ns: int
@@ -39,39 +42,58 @@ def group_faults(run: SystemRun) -> list[Row]:
 
     Without titles, a single group is no table and gives no rows.
     """
-    windows = {fault.name: window for fault, window in zip(run.fault_records, run.faults, strict=False)}
     records = {fault.name: fault for fault in run.fault_records}
-    groups: list[tuple[str, list[str]]] = []
-    for title, name in run.timeline:
+    windows = dict(zip(records, run.faults, strict=False))
+    titled = _group_by_title(run.timeline)
+    groups = titled or _group_by_overlap(records, windows)
+    if not titled and len(groups) < 2:
+        return []
+    end_ns = max((op.completed or op.start for op in run.operations), default=0)
+    rows = []
+    for title, names in groups:
+        faults = [records[name] for name in names if name in records]
+        is_proven = len(faults) == len(names) and all(fault.observed_at for fault in faults)
+        start_ns = min((windows[fault.name][0] for fault in faults), default=end_ns)
+        rows.append(
+            Row(title, faults, is_proven and (not titled or _were_concurrent(faults)), start_ns, end_ns)
+        )
+    return [row._replace(end_ns=_find_next_start_ns(row, rows)) for row in rows]
+
+
+def _group_by_title(timeline: Iterable[tuple[str, str]]) -> list[_Group]:
+    """Returns a group for each entry with a title, which the untitled entries after it join."""
+    groups: list[_Group] = []
+    for title, name in timeline:
         if title:
             groups.append((title, []))
         if groups:
             groups[-1][1].append(name)
-    has_titles = bool(groups)
-    if not has_titles:
-        healed_ns = 0
-        for name, (start_ns, end_ns) in windows.items():
-            if not groups or start_ns >= healed_ns:
-                groups.append((records[name].does or name, []))
-            groups[-1][1].append(name)
-            healed_ns = max(healed_ns, end_ns)
-        groups = groups if len(groups) > 1 else []
-    last_ns = max((op.completed or op.start for op in run.operations), default=0)
-    starts_ns = [
-        min((windows[name][0] for name in names if name in windows), default=last_ns) for _, names in groups
-    ]
-    rows = []
-    for (title, names), start_ns in zip(groups, starts_ns, strict=True):
-        faults = [records[name] for name in names if name in records]
-        is_proven = len(faults) == len(names) and all(fault.observed_at for fault in faults)
-        if is_proven and has_titles:
-            # Otherwise a slow machine would spare a lock the very combination that the row is about.
-            is_proven = max(parse_time(str(fault.injected_at)) for fault in faults) < min(
-                parse_time(str(fault.healed_at)) for fault in faults
-            )
-        end_ns = min((later_ns for later_ns in starts_ns if later_ns > start_ns), default=last_ns)
-        rows.append(Row(title, faults, is_proven, start_ns, end_ns))
-    return rows
+    return groups
+
+
+def _group_by_overlap(
+    records: Mapping[str, FaultRecord], windows: Mapping[str, tuple[int, int]]
+) -> list[_Group]:
+    """Returns a group for each fault that began after all earlier ones had healed, named by what it does."""
+    groups: list[_Group] = []
+    healed_ns = 0
+    for name, (start_ns, end_ns) in windows.items():
+        if not groups or start_ns >= healed_ns:
+            groups.append((records[name].does or name, []))
+        groups[-1][1].append(name)
+        healed_ns = max(healed_ns, end_ns)
+    return groups
+
+
+def _were_concurrent(faults: Sequence[FaultRecord]) -> bool:
+    """Returns whether all faults were in effect at once. A slow machine can spare a lock that combination."""
+    injected = max(parse_time(str(fault.injected_at)) for fault in faults)
+    return all(injected < parse_time(str(fault.healed_at)) for fault in faults)
+
+
+def _find_next_start_ns(row: Row, rows: Iterable[Row]) -> int:
+    """Returns when the next row begins, or the row's own end if it is the last."""
+    return min((other.start_ns for other in rows if other.start_ns > row.start_ns), default=row.end_ns)
 
 
 def measure_column(
