@@ -654,7 +654,8 @@ class Coordinator[WorkerT: BaseWorker]:
 
     def _send_settings(self, worker: Worker) -> None:
         """Sends one worker its settings."""
-        settings = self._build_settings(self.roster.assign_shares().get(worker.id))
+        shares = self.roster.assign_shares((self.users and self.rate) or 0.0)
+        settings = self._build_settings(shares.get(worker.id))
         is_collected = self._collector is None or self._collector.is_collected(worker)
         if worker.has_quit and worker.is_drained and is_collected:
             settings = msgspec.structs.replace(settings, may_exit=True)

@@ -126,11 +126,14 @@ class Roster:
         """Returns the latest report of each live worker that has sent one."""
         return [worker.report for worker in self.live if worker.report is not None]
 
-    def assign_shares(self) -> dict[str, Share]:
-        """Returns the share of each live worker by its id. They change only with the set of live workers."""
+    def assign_shares(self, rate: float = 0.0) -> dict[str, Share]:
+        """Returns the share of each live worker by its id. They change only with the set of live workers.
+
+        `rate` is the operations per second that all workers are offering, if that is known.
+        """
         live = sorted(worker.id for worker in self.live)
         if self._shares.keys() != set(live):
-            first_key = self._find_unused_key()
+            first_key = self._find_unused_key(rate)
             ranked = _sort_as_dispatcher(live)
             self._shares = {id_: Share(rank, len(live), first_key) for rank, id_ in enumerate(ranked)}
         return self._shares
@@ -158,13 +161,17 @@ class Roster:
             report = mark_departed(worker.report)
             self._forgotten = report if self._forgotten is None else add_counts(self._forgotten, report)
 
-    def _find_unused_key(self) -> int:
+    def _find_unused_key(self, rate: float) -> int:
         """Returns a sequential key's number that no worker has reached, going by their reports and rates."""
         reports = [worker.report for worker in self.workers.values() if worker.report is not None]
-        reached = max((report.next_key for report in reports), default=0)
+        # The reports may be older than the last shares.
+        first_keys = [share.first_key for share in self._shares.values()]
+        reached = max([0, *first_keys, *(report.next_key for report in reports)])
         fastest = max((report.window.writes_offered_per_second for report in reports), default=0.0)
         # A worker may write until it is lost, and each write moves it on by the number of workers.
-        return reached and reached + math.ceil(1 + fastest * LOST_AFTER_S) * len(self._shares)
+        measured = reached and math.ceil(1 + fastest * LOST_AFTER_S) * len(self._shares)
+        # In the load's first second, the reports show neither its writes nor their rate.
+        return reached + max(measured, math.ceil(rate * LOST_AFTER_S))
 
 
 def _sort_as_dispatcher(ids: list[str]) -> list[str]:

@@ -107,6 +107,15 @@ def test_sequential_keys_stay_unique_while_workers_come_and_go(seed: int) -> Non
     assert max(taken.values()) == 1
 
 
+def test_workers_that_join_before_the_next_report_each_skip_further_keys() -> None:
+    roster = Roster(1, is_remote=True)
+    first_keys = []
+    for pod, rate in (("a", 0), ("b", 100), ("c", 100)):
+        worker = _join(roster, pod, next_key=0)
+        first_keys.append(roster.assign_shares(rate)[worker.id].first_key)
+    assert first_keys == [0, 100 * LOST_AFTER_S, 200 * LOST_AFTER_S]
+
+
 def test_a_report_is_moved_to_the_masters_clock_and_never_stays_never() -> None:
     report = shift_times(REPORT, 1000)
     assert (report.first_completion_ns, report.setup_ended_ns, report.errors[0].last_ns) == (1100, None, 1200)
