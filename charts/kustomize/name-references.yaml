@@ -42,6 +42,9 @@ nameReference:
   - version: v1
     kind: ConfigMap
     fieldSpecs:
+      - {group: faultlab.dev, path: spec/backends/lockClass/configMap/name}
+      - {group: faultlab.dev, path: spec/systems/spec/backends/lockClass/configMap/name}
+      - {group: faultlab.dev, path: spec/changes/spec/backends/lockClass/configMap/name}
       - {group: faultlab.dev, path: spec/client/configMap/name}
       - {group: faultlab.dev, path: spec/locustfile/configMap/name}
       - {group: faultlab.dev, path: spec/load/client/configMap/name}

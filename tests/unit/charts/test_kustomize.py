@@ -28,8 +28,8 @@ REFERENCES = {
     r"/configMap/name$": ("ConfigMap",),
     r"/service/name$": ("Service",),
     r"/storageClassName$": ("StorageClass",),
-    # These name a host, a phase, and the systems that a Scenario contains, which kustomize does not rename.
-    r"/(tls/serverName|changes/name|systems/metadata/name|changes/system/name)$": (),
+    # These name a host, a phase, a lock, and the systems in a Scenario, which kustomize does not rename.
+    r"/(tls/serverName|changes/name|lockClass/name|systems/metadata/name|changes/system/name)$": (),
 }
 """The kinds that a field can name, by a pattern of its path."""
 INLINE_SPECS = {
