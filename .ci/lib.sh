@@ -20,6 +20,7 @@ start_engine() {
     KINDBED_CACHE=$(. "$bed/lib.sh" && printf %s "$CACHE") && export KINDBED_CACHE
     (. "$bed/lib.sh" && docker info >/dev/null 2>&1) || stops_bed=yes
     settings=$("$bed/up")
+    export CI_CALLERS_PATH=$PATH
     eval "$settings"
     CI_ENGINE=bed
   elif command -v docker >/dev/null; then

@@ -8,8 +8,7 @@ cannot_check() {
   [ -z "${CI:-}" ] || exit 1
   exit 0
 }
-fits='const [major, minor] = process.versions.node.split(".").map(Number); process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1)'
-node -e "$fits" 2>/dev/null || cannot_check "no Node 20.19 or later"
+node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2>/dev/null || cannot_check "no Node 26 or later"
 export npm_config_fetch_retries=1 npm_config_fetch_retry_mintimeout=500 npm_config_fetch_retry_maxtimeout=1000
 if ! npm ci --silent; then
   npm ping >/dev/null 2>&1 && exit 1
