@@ -26,6 +26,7 @@ from faultlab_operator.systems.raft.admin_commands import post_command
 from faultlab_operator.systems.sharding.children import build_store_selector
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import (
+    DIRECTORY_REPLICAS,
     build_store_settings,
     get_ordinal,
     list_node_names,
@@ -104,7 +105,7 @@ class SettingsReconciler:
 
         No node starts before that, and the API server refuses every later change.
         """
-        names = list_node_names(key.name, store.spec.nodes)
+        names = list_node_names(key.name, self._count_lasting_nodes(key, store))
         machines = len(self._services.cache.list("Node"))
         directory = pick_directory_members(names, self._locate_nodes(key, store), machines)
         if not directory:
@@ -114,6 +115,17 @@ class SettingsReconciler:
         if await self._services.kube.patch_status(*key, status.wire(), uid=store.metadata.uid):
             store.status = status
         return bool(store.status.directory)
+
+    def _count_lasting_nodes(self, key: Key, store: ShardedStore) -> int:
+        """Returns how many nodes may hold the directory: not those that the store's Scenario will remove."""
+        sizes = [store.spec.nodes]
+        for owner in store.metadata.owner_references:
+            scenario = self._services.cache.get("Scenario", key.namespace, owner.name) or {}
+            for change in scenario.get("spec", {}).get("changes", ()):
+                nodes = change.get("spec", {}).get("nodes")
+                if isinstance(nodes, int) and change.get("system", {}).get("name", key.name) == key.name:
+                    sizes.append(max(nodes, DIRECTORY_REPLICAS))
+        return min(sizes)
 
     async def _remove_old_config(self, key: Key) -> None:
         """Deletes the ConfigMap of an earlier store of this name, lest a pod start with its directory."""

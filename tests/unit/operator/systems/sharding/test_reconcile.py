@@ -361,6 +361,25 @@ async def test_the_directory_is_spread_once_all_pods_are_scheduled_and_then_stay
 
 
 @pytest.mark.slow
+async def test_the_directory_avoids_a_node_that_the_stores_scenario_will_remove(
+    lab: Lab, nodes: list[Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    FakeStore(nodes, 4)
+    await add_machines(lab, monkeypatch, SCHEDULE | {"demo-3": "c"})
+    api = {"apiVersion": "faultlab.dev/v1alpha1"}
+    identity = {"name": "shrink", "namespace": NAMESPACE, "uid": "1", "resourceVersion": "1"}
+    changes = [{"at": "1s", "spec": {"nodes": 3}}]
+    lab.services.cache.put(api | {"kind": "Scenario", "metadata": identity, "spec": {"changes": changes}})
+    owners = [api | {"kind": "Scenario", "name": "shrink", "uid": "1"}]
+    metadata = {"name": "demo", "namespace": NAMESPACE, "ownerReferences": owners}
+    store = api | {"kind": "ShardedStore", "metadata": metadata, "spec": {}}
+    lab.registry.apply(store, manager="test")
+    await until(lambda: status(lab).get("directory"))
+    assert status(lab)["directory"] == ["demo-0", "demo-1", "demo-2"]
+    change(lab, {"nodes": 3})
+
+
+@pytest.mark.slow
 async def test_no_location_is_sent_to_an_older_leader_or_for_a_machine_that_is_down_or_gone(
     lab: Lab, nodes: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
