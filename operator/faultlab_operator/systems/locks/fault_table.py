@@ -40,13 +40,13 @@ class Row(NamedTuple):
 def group_faults(run: SystemRun) -> list[Row]:
     """Returns the rows: by the timeline's titles, or else one for each group of overlapping faults.
 
-    Without titles, a single group is no table and gives no rows.
+    There are no rows if the clients never began, or if a single group has no title.
     """
     records = {fault.name: fault for fault in run.fault_records}
     windows = dict(zip(records, run.faults, strict=False))
     titled = _group_by_title(run.timeline)
     groups = titled or _group_by_overlap(records, windows)
-    if not titled and len(groups) < 2:
+    if not run.operations or (not titled and len(groups) < 2):
         return []
     end_ns = max((op.completed or op.start for op in run.operations), default=0)
     rows = []

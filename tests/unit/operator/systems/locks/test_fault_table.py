@@ -112,6 +112,10 @@ def test_a_row_that_was_not_staged_whole_clears_no_lock(faults: list[Fault], fie
     assert "one holder" not in section.tables[0].rows[0][1]
 
 
+def test_a_run_whose_clients_never_began_has_no_table() -> None:
+    assert build_section(Script(), [], timeline=[("row", "never injected")]).tables == ()
+
+
 def test_a_fault_on_another_lock_does_not_count_for_this_one() -> None:
     section = build_section(build_script(), ROWS[3:], target="locks-etcd-2")
     assert [cell.state for cell in get_cells(section)] == ["notHit"]
