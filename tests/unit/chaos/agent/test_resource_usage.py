@@ -20,6 +20,7 @@ pytestmark = needs_linux
 LEAKING_WORKER = """
 import os, threading
 if os.fork():
+    os.write(1, b"forked\\n")
     os.wait()
     os._exit(0)
 input("ready\\n")
@@ -41,6 +42,7 @@ def test_a_container_includes_its_child_processes(tmp_path: Path, monkeypatch, o
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as server:
         (tmp_path / "web").mkdir()
         (tmp_path / "web/state.json").write_text(json.dumps({"init_process_pid": server.pid}))
+        server.stdout.readline()  # Until fork has returned, the parent may have a file of /proc open.
         for _ in range(2):
             server.stdout.readline()
             readings.append(resource_usage.read_usage(finder, request).containers["containerd://web"])
