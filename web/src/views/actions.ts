@@ -8,6 +8,7 @@ import { prefixNamespace } from "../model/namespaces.ts";
 import type { Panel } from "../ui/panel.ts";
 import type { State } from "../model/state.ts";
 import type { Selection } from "../topology/topology.ts";
+import { fetchDocument } from "../model/request.ts";
 import { addSessionKey } from "../model/session.ts";
 import { formatDuration } from "../model/format.ts";
 
@@ -31,9 +32,7 @@ export class Actions {
 
   /** Fetches the actions and draws their buttons. If the lab refuses the request, there are none. */
   async load(): Promise<void> {
-    const response = await fetch("v1/lab/actions").catch(() => undefined);
-    if (!response?.ok) return;
-    this.#actions = ((await response.json()) as { actions?: Action[] }).actions ?? [];
+    this.#actions = (await fetchDocument<{ actions?: Action[] }>("v1/lab/actions").catch(() => undefined))?.actions ?? [];
     this.root.replaceChildren(
       ...this.#actions.filter((action) => action.on === "scenario" || action.on === "lab").map((action) =>
         el("button", { type: "button", click: () => this.#openForm(action) }, action.title)),
