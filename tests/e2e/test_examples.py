@@ -1,5 +1,7 @@
 """The README's path: the manifests of examples/ and their faults, applied as they are."""
 
+import json
+import urllib.request
 from functools import partial
 from typing import Any
 
@@ -50,6 +52,14 @@ def test_the_raft_store_elects_another_leader_under_its_load(world_lab: Lab, nam
     assert len(cut_off) == 2
     wait_until(lambda: get_leader() not in (None, "", *cut_off), "the majority has a leader", WITHIN_S)
     await_more_successes(world_lab, namespace, "my-raft")
+
+
+@pytest.mark.embedded
+def test_the_embedded_world_links_to_locusts_dashboard(world_lab: Lab) -> None:
+    link = json.loads(world_lab.faultlab("status", "-o", "json").stdout)["locust"]
+    assert link in world_lab.faultlab("up").stdout
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{link}loads.json") as response:
+        assert isinstance(json.load(response), list), "only the port of the loads has their list"
 
 
 @pytest.mark.soak

@@ -12,7 +12,8 @@ if TYPE_CHECKING:
     from faultlab_embedded.world import WorldInfo
 
 OutputOfWorld = Annotated[
-    Output, make_output_option("`running` and, if it is true, page, api, kubeconfig, pid and startedAt")
+    Output,
+    make_output_option("`running` and, if it is true, page, locust, api, kubeconfig, pid and startedAt"),
 ]
 
 
@@ -28,7 +29,7 @@ def up(output: OutputOfWorld = Output.table) -> None:
         print_document(_build_status_document(info), output)
         return
     typer.echo("The embedded world is up.")
-    _print_page(page)
+    _print_pages(info, page)
     typer.echo(f"  kubectl  export KUBECONFIG={info.kubeconfig}")
     typer.echo("  next     faultlab run raft-leader-partition")
 
@@ -61,18 +62,20 @@ def status(output: OutputOfWorld = Output.table) -> None:
     from faultlab_cli.cluster.page import get_embedded_page_url
 
     typer.echo(f"The embedded world has been up since {info.started_at} (process {info.pid}).")
-    _print_page(get_embedded_page_url(info))
+    _print_pages(info, get_embedded_page_url(info))
     typer.echo(f"  API      {info.api_url}")
     typer.echo(f"  kubectl  export KUBECONFIG={info.kubeconfig}")
 
 
-def _print_page(page: str) -> None:
-    """Prints the page's URL and, if its token has to be left out, how to get that."""
+def _print_pages(info: WorldInfo, page: str) -> None:
+    """Prints the URLs of the lab's page and Locust's dashboard, and how to get a token that is left out."""
     from faultlab_cli.cluster.page import format_page_url
+    from faultlab_cli.world.lab_manifests import build_locust_url
 
     printed = format_page_url(page, is_terminal=sys.stdout.isatty())
     hint = "" if printed == page else " (`faultlab status -o json` has the link with its token)"
     typer.echo(f"  page     {printed}{hint}")
+    typer.echo(f"  Locust   {build_locust_url(info.pages_url)}/")
 
 
 def _build_status_document(info: WorldInfo | None) -> dict[str, Any]:
@@ -80,10 +83,12 @@ def _build_status_document(info: WorldInfo | None) -> dict[str, Any]:
     if info is None:
         return {"running": False}
     from faultlab_cli.cluster.page import get_embedded_page_url
+    from faultlab_cli.world.lab_manifests import build_locust_url
 
     return {
         "running": True,
         "page": get_embedded_page_url(info),
+        "locust": f"{build_locust_url(info.pages_url)}/",
         "api": info.api_url,
         "kubeconfig": info.kubeconfig,
         "pid": info.pid,

@@ -57,10 +57,10 @@ def build_static_pods(pages_url: str) -> list[Document]:
     return [build_operator_pod(pages_url), build_agent_pod()]
 
 
-def build_operator_proxy_url(pages_url: str, port: int) -> str:
-    """Returns the URL below `pages_url` that proxies to a port of the operator, without a trailing slash."""
+def build_locust_url(pages_url: str) -> str:
+    """Returns the URL below `pages_url` that leads to Locust's dashboard, without a trailing slash."""
     pods = f"{pages_url}/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods"
-    return f"{pods}/{OPERATOR}:{port}/proxy"
+    return f"{pods}/{OPERATOR}:{LOCUST_PORT}/proxy"
 
 
 def build_operator_pod(pages_url: str) -> Document:
@@ -85,7 +85,7 @@ def build_operator_pod(pages_url: str) -> Document:
                     {"name": "FAULTLAB_SCENARIOS", "value": str(SCENARIOS.folder)},
                     {
                         "name": "FAULTLAB_LOCUST_URL",
-                        "value": build_operator_proxy_url(pages_url, LOCUST_PORT),
+                        "value": build_locust_url(pages_url),
                     },
                     *(
                         {"name": name, "value": os.environ[name]}

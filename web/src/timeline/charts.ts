@@ -3,6 +3,7 @@
 import uPlot from "uplot";
 import "./charts.css";
 import { getColours } from "../ui/colours.ts";
+import { measureText } from "../ui/text.ts";
 import type { Rates } from "../model/history.ts";
 import { formatNumber } from "../model/format.ts";
 
@@ -79,7 +80,8 @@ export class Chart {
           splits: (_, __, from, to, step) => {
             const first = Math.ceil((from - this.#zeroMs) / step);
             // No tick is so near the right edge that its label would be cut off.
-            const tickCount = Math.floor((to - (to - from) * 0.025 - this.#zeroMs) / step) - first + 1;
+            const marginMs = ((to - from) * measureText(this.formatTime(to), size)) / 2 / (width - gutter);
+            const tickCount = Math.floor((to - marginMs - this.#zeroMs) / step) - first + 1;
             return Array.from({ length: Math.max(0, tickCount) }, (___, index) => this.#zeroMs + (first + index) * step);
           },
           values: (_, ticks) => ticks.map(this.formatTime),

@@ -11,7 +11,6 @@ import { findActiveFaults } from "../model/state.ts";
 import { drawLostMachines } from "../topology/machines.ts";
 import { onColourSchemeChange } from "../ui/colours.ts";
 import { el, getRemPx, renderIfChanged, setText } from "../ui/dom.ts";
-import { measureText } from "../ui/text.ts";
 
 const LOCK_COLOURS = ["accent", "candidate", "ok", "info", "ink"] as const;
 const SCHEDULE_LINES = [
@@ -79,22 +78,26 @@ export class FailoverChart {
     return this.#chart.root;
   }
 
-  /** Puts each label into the first row that has room for it. Its line runs from there down through the chart. */
+  /** Puts each label into the first rows that have room for it. Its line runs from there down through the chart. */
   #drawLabels(labels: readonly Label[], toX: (ms: number) => number, width: number, remPx: number): void {
     const rowEnds = [0, 0];
-    this.#labels.replaceChildren(...labels.map(({ kind, text, detail = text, fromMs, toMs = fromMs }) => {
-      const [x, textWidth] = [toX(fromMs), measureText(text, remPx * 0.9, 600) + remPx];
-      const left = Math.max(0, Math.min(x, width - textWidth));
-      const freeRow = rowEnds.findIndex((end) => end <= left);
-      const row = freeRow < 0 ? rowEnds.length : freeRow;
-      const item = el("li", { class: kind, title: detail });
+    this.#labels.replaceChildren();
+    for (const { kind, text, detail = text, fromMs, toMs = fromMs } of labels) {
+      const caption = el("span", {}, text);
+      caption.style.maxWidth = `${width}px`;
+      const item = this.#labels.appendChild(el("li", { class: kind, title: detail }, caption));
+      const x = toX(fromMs);
+      const left = Math.max(0, Math.min(x, width - caption.offsetWidth));
+      // A label that is wider than the chart wraps.
+      const rowCount = Math.ceil(caption.offsetHeight / (ROW_REM * remPx));
+      let row = 0;
+      while (rowEnds.slice(row, row + rowCount).some((end) => end > left)) row++;
       Object.assign(item.style, { left: `${x}px`, width: `${toX(toMs) - x}px`, top: `${Math.min(row, MAX_ROWS) * ROW_REM}rem` });
-      if (row < MAX_ROWS) {
-        rowEnds[row] = Math.max(left + textWidth, toX(toMs));
-        item.appendChild(el("span", {}, text)).style.left = `${left - x}px`;
-      }
-      return item;
-    }));
+      caption.style.left = `${left - x}px`;
+      const end = Math.max(left + caption.offsetWidth + remPx / 4, toX(toMs));
+      if (row < MAX_ROWS) rowEnds.splice(row, rowCount, ...Array<number>(rowCount).fill(end));
+      else caption.remove();
+    }
     this.#labels.style.height = `${rowEnds.length * ROW_REM}rem`;
   }
 }

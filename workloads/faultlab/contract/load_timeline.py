@@ -28,7 +28,7 @@ class LabUpdate(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class ErrorCount(msgspec.Struct, frozen=True, rename="camel"):
-    """How often one error ended an operation since the load's start."""
+    """How often one error ended an operation since the load's start, or since its statistics were reset."""
 
     outcome: str
     """`fail`: it certainly did not happen. `info`: the outcome is unknown."""

@@ -80,6 +80,8 @@ class FaultsTab:
         self._title = f"<title>{html.escape(name)} · Locust</title>".encode()
         web_ui.template_args["load_name"] = name
         self._timeline = Timeline(secrets.token_hex(4))
+        self._counts_at_reset: dict[tuple[str, str], int] = {}
+        web_ui.environment.events.reset_stats.add_listener(self._reset_errors)
         web_ui.template_args["extended_tabs"] = [*web_ui.template_args.get("extended_tabs", ()), TAB]
         self._add_routes(web_ui.app)
         extend_downloads(web_ui.app, web_ui.environment)
@@ -87,6 +89,20 @@ class FaultsTab:
         # Locust's default of 5 s leaves the report of a short run with four points.
         locust.stats.HISTORY_STATS_INTERVAL_SEC = 1
         gevent.spawn(self._trim_statistics, web_ui.environment.stats)
+
+    def _reset_errors(self, **_: object) -> None:
+        """Counts errors from zero again, as Locust does. The workers keep their totals."""
+        totals = self._coordinator.errors()
+        self._counts_at_reset = {(total.outcome, total.error): total.count for total in totals}
+
+    def _count_errors(self) -> list[ErrorCount]:
+        """Returns the errors since Locust's statistics were last reset, most frequent first."""
+        errors = []
+        for total in self._coordinator.errors():
+            count = total.count - self._counts_at_reset.get((total.outcome, total.error), 0)
+            if count > 0:
+                errors.append(msgspec.structs.replace(total, count=count))
+        return sorted(errors, key=lambda error: -error.count)
 
     def _trim_statistics(self, stats: locust.stats.RequestStats) -> None:
         """Trims Locust's statistics every `TRIM_INTERVAL_S`, forever."""
@@ -149,7 +165,7 @@ class FaultsTab:
         @app.get("/faultlab/timeline")
         def timeline() -> Response:
             events = self._timeline.read(
-                request.args.get("after", ""), self._coordinator.now_ms, self._coordinator.errors()
+                request.args.get("after", ""), self._coordinator.now_ms, self._count_errors()
             )
             return Response(msgspec.json.encode(events), mimetype="application/json")
 

@@ -36,6 +36,7 @@ from tests.unit.workloads.load.program import LOAD
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")]
 
 POD_ADDRESS = "127.77.4.1"
+LONG_ALARM = "Something went wrong that takes far more words to tell than a phone's screen has room for"
 
 
 @pytest_asyncio.fixture
@@ -196,6 +197,15 @@ async def test_locusts_own_page_works_under_its_prefix(
     await chromium.until(
         f"/m-0 [0-9]+ a second/.test({tab}.querySelector('canvas[aria-label*=m-0]')?.ariaLabel)"
     )
+    await chromium.send(
+        "Emulation.setDeviceMetricsOverride", width=390, height=800, deviceScaleFactor=1, mobile=False
+    )
+    await chromium.until(
+        f"[...{tab}.querySelectorAll('.failover ol span')].map(label => label.getBoundingClientRect())"
+        ".every((box, at, all) => box.left >= 0 && box.right <= 390 && all.slice(0, at).every(other => "
+        "other.bottom <= box.top || box.bottom <= other.top || other.right <= box.left))"
+    )
+    assert LONG_ALARM in await chromium.run(f"{tab}.querySelector('.failover ol').innerText")
     assert [complaint for complaint in chromium.complaints if "favicon" not in complaint] == []
 
     (lab.keep("failover", "first") / "locust.html").write_text("the report")
@@ -214,7 +224,9 @@ async def _send_lab_events(url: str) -> None:
     now_ms = time.time_ns() // 1_000_000
     system = System(now_ms, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", members=(Member("m-0"),))
     elected = Mark(now_ms, "LeaderElected", "m-0 was elected", of=system.id, member="m-0")
-    await _post(url, LabUpdate((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/"))
+    alarm = Mark(now_ms - 1, "Trouble", LONG_ALARM, of=system.id, weight="alarm")
+    changes = (LabDocument(now_ms - 1, systems=(system,)), alarm, elected)
+    await _post(url, LabUpdate(changes, "http://lab.test/"))
 
 
 async def _edit_rate(chromium: Browser, rate: str) -> None:

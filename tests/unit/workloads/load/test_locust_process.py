@@ -191,6 +191,27 @@ def _look_at_the_tab(base: str) -> None:
     assert done["load"] == done["load m-0"] + done["load m-1"]
 
 
+def test_errors_by_kind_start_anew_when_the_statistics_are_reset(
+    tmp_path: Path, unused_tcp_port: int
+) -> None:
+    refusals: list[bytes] = []
+    answer = _slow_store()
+
+    def count_errors() -> list[int]:
+        return [error["count"] for error in json.loads(fetch(f"{base}/faultlab/timeline"))["errors"]]
+
+    with serving(lambda command: refusals.pop() if refusals else answer(command)) as member:
+        config = _config(tmp_path, [member], users=1, sessions=False, retries=False)
+        with running(config, unused_tcp_port) as base:
+            _wait_for(base, "running", at_least=1)
+            refusals += [b"-ERR broken\r\n"] * 3
+            wait_until(lambda: count_errors() == [3])
+            fetch(f"{base}/stats/reset", "POST")
+            assert count_errors() == []
+            refusals += [b"-ERR broken\r\n"] * 2
+            wait_until(lambda: count_errors() == [2])
+
+
 def _asked_for(changes: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Returns the requested changes of the load, without those that a busy machine causes."""
     return [change for change in changes if change["by"] != "machine"]
