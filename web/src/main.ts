@@ -43,7 +43,7 @@ class Page {
   readonly #scope = new Scope(query.get("namespace") || undefined, query.get("system") || undefined);
   readonly #systemLinks = el("nav", { class: "system-links", "aria-label": "Systems", hidden: true });
   readonly #namespaces = el("select", { "aria-label": "Namespace", hidden: true });
-  readonly #actions = new Actions(this.#panel, () => this.#view.history.latest, this.#scope.only);
+  readonly #actions = new Actions(this.#panel, () => this.#view, this.#scope);
   readonly #view: View;
   readonly #proofs: ProofsCard;
   readonly #empty = el("section", { class: "card empty", hidden: true });
@@ -69,7 +69,7 @@ class Page {
         drawWaysIn({ see: () => this.#actions.offerScenarios(), learn: "?learn", test: "manual/your-own-service.html" }),
       ]);
       this.#proofs.update();
-      this.#actions.update(state);
+      this.#actions.update();
       if (!run) this.#showNamespaces();
       showSystemLinks(this.#systemLinks, this.#scope);
       if (this.#connected) this.#showPlaybackStatus();
@@ -79,7 +79,8 @@ class Page {
       const { value } = this.#namespaces;
       location.search = value && `?namespace=${encodeURIComponent(value)}`;
     });
-    view.story.canReplay = !run;
+    view.story.isLive = !run;
+    if (!run) view.drawControls = (container, system) => this.#actions.drawControls(container, system);
     document.body.append(
       el("header", { class: "top" }, el("h1", {}, "Faultlab"), this.#status, this.#namespaces,
         run ? null : this.#actions.root,

@@ -66,6 +66,7 @@ app.kubernetes.io/part-of: faultlab
 {{/* What the operator does in a namespace of systems; in a ClusterRole, or a Role in each namespace. */}}
 {{- define "faultlab.operatorRules" -}}
 # A scenario makes its systems, load and faults, and removes them when it is done.
+# The lab's page makes and heals faults, and switches a ShardedStore's mitigator.
 - apiGroups: [faultlab.dev]
   resources: [{{ without (include "faultlab.kinds" (list . "") | splitList ", ") "scenarios" | join ", " }}]
   verbs: [create, patch, delete]

@@ -88,6 +88,8 @@ def iter_fault_marks(fault: Fault) -> Iterator[Mark]:
             yield Mark(at_ms, event, description, of=fault.id)
     if fault.phase == "refused" and fault.at_ms:
         yield Mark(fault.at_ms, "Refused", f"{name} was refused: {fault.message}", of=fault.id)
+    if fault.phase == "waiting" and fault.at_ms and fault.message:
+        yield Mark(fault.at_ms, "Waiting", f"{name} waits: {fault.message}", of=fault.id)
 
 
 def iter_run_marks(run: Run) -> Iterator[Mark]:

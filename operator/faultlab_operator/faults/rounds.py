@@ -8,7 +8,13 @@ from cronsim import CronSim, CronSimError
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.resource import MAX_ROUNDS, FaultResource, Round
-from faultlab_operator.faults.state import EXPIRED, STARTING_DEADLINE, is_heal_requested
+from faultlab_operator.faults.state import (
+    EXPIRED,
+    STARTING_DEADLINE,
+    is_finished,
+    is_heal_requested,
+    should_retry,
+)
 from faultlab_operator.resources.duration import Duration
 
 _MACROS: Final = {
@@ -56,6 +62,13 @@ def awaits_round(fault: FaultResource) -> bool:
         return True
     is_round_over = bool(status.heal_verified_at) or status.is_false("Injected")
     return is_round_over and (spec.repeat is None or status.round < spec.repeat.times)
+
+
+def is_waiting(fault: FaultResource) -> bool:
+    """Returns whether the fault, or another round of it, may still begin without anybody's doing."""
+    if fault.status.injected_at or (is_finished(fault) and not should_retry(fault)):
+        return awaits_round(fault) and fault.status.condition("Selected").reason != "BadSchedule"
+    return not is_heal_requested(fault)
 
 
 def advance(fault: FaultResource, now: datetime) -> float | None:

@@ -202,6 +202,7 @@ export interface Spread extends Timestamped {
   hotKeys?: { key: string; share: number }[];
   maxToMean?: number;
   mitigator?: string;
+  mitigations?: { what: string; undone: string; notBeforeMs?: number }[];
 }
 
 export interface Hold {
@@ -331,7 +332,7 @@ export type Change = Lab | System | Load | Fault | Run | Spread | Holds | Tick |
 export interface Action {
   name: string;
   title: string;
-  on: "lab" | "scenario" | "member" | "edge" | "key";
+  on: "lab" | "scenario" | "member" | "edge" | "key" | "mitigator";
   choices?: string[];
   about?: Record<string, string>;
 }
@@ -349,6 +350,7 @@ export interface Order {
   preview?: boolean;
   namespace?: string;
   faults?: string[];
+  mode?: string;
 }
 
 export interface Answer {

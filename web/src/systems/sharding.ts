@@ -2,10 +2,10 @@
 
 import type { Move, Spread } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
-import { compareNames, formatCount, formatNumber } from "../model/format.ts";
+import { compareNames, formatCount, formatDuration, formatNumber, formatTime } from "../model/format.ts";
 import { createPlacement, recordPlacement, buildRingPanel } from "./hash-ring.ts";
 import type { Placement } from "./hash-ring.ts";
-import type { Picture } from "./picture.ts";
+import type { Picture, Scene } from "./picture.ts";
 import { drawLoadChart } from "./sharding/chart.ts";
 import { describeOverload, getSample, MIN_STEP_MS } from "./sharding/model.ts";
 import type { Settings } from "./sharding/model.ts";
@@ -42,6 +42,18 @@ function drawSpread(spread: Spread): (HTMLElement | false)[] {
   ];
 }
 
+/** Returns a sentence for each mitigation that is in force. A replay does not know them. */
+function describeMitigations({ state, system, atMs, range }: Scene<Placement>): string[] {
+  const mitigations = state.spreads.get(system.id)?.mitigations;
+  if (!mitigations) return [];
+  if (!system.leader) return ["not known, while nobody leads the directory."];
+  if (!mitigations.length) return ["no mitigation."];
+  return mitigations.map(({ what, undone, notBeforeMs = 0 }) => {
+    const wait = notBeforeMs > atMs ? `; not before ${formatTime(notBeforeMs, range.zeroMs)}, in ${formatDuration(notBeforeMs - atMs)}` : "";
+    return `${what}. It is undone ${undone}${wait}.`;
+  });
+}
+
 export const sharding: Picture<Placement> = {
   memory: { create: createPlacement, record: recordPlacement },
   membersTitle: "The nodes, their links and their shards",
@@ -58,9 +70,14 @@ export const sharding: Picture<Placement> = {
     const { replicas = 1, partitioning }: Settings = system.drawing?.settings ?? {};
     const ring = partitioning?.type === "consistentHash" ? buildRingPanel(memory, replicas) : undefined;
     const moves = (state.spreads.get(system.id)?.moves ?? []).slice(0, 6).map(describeMove);
+    const mitigations = describeMitigations(scene);
     return {
-      key: JSON.stringify([ring?.key, moves, Math.floor(atMs / MIN_STEP_MS), Math.round((atMs - range.fromMs) / MIN_STEP_MS), Math.round(range.toMs - range.fromMs), range.zeroMs]),
-      draw: () => [...(ring?.draw() ?? []), ...drawLoadChart(scene), ...moves.map((text) => el("p", { class: "move" }, `⇄ ${text}`))],
+      key: JSON.stringify([ring?.key, moves, mitigations, Math.floor(atMs / MIN_STEP_MS), Math.round((atMs - range.fromMs) / MIN_STEP_MS), Math.round(range.toMs - range.fromMs), range.zeroMs]),
+      draw: () => [
+        ...(ring?.draw() ?? []), ...drawLoadChart(scene),
+        ...mitigations.map((text) => el("p", { class: "mitigation in-force" }, el("b", {}, "In force: "), text)),
+        ...moves.map((text) => el("p", { class: "move" }, `⇄ ${text}`)),
+      ],
     };
   },
 

@@ -43,6 +43,8 @@ export class SystemCard {
   readonly topology: Topology;
   /** The container for the cards of the systems that run inside this system. */
   readonly nested = el("div", { class: "nested" });
+  /** The container for what the live page lets the user do to this system. */
+  readonly controls = el("div", { class: "controls" });
   readonly #overview = el("div", { class: "overview" });
   readonly #workloads: Workloads;
   readonly #picture: Picture<unknown>;
@@ -71,7 +73,7 @@ export class SystemCard {
       : members;
     this.root = el(
       "section", { class: `card system${drawing?.picture ? ` picture-${drawing.picture}` : ""}`, "aria-label": `${name} in ${getNamespace(id)}` },
-      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${getNamespace(id)}`)), this.#status), this.#gone, this.#faults, this.#lostMachines,
+      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${getNamespace(id)}`)), this.#status), this.controls, this.#gone, this.#faults, this.#lostMachines,
       ...body, el("footer", {}, this.#help, this.#load),
     );
   }

@@ -1,4 +1,4 @@
-/** A card that opens beside the picture for the selected item. It covers nothing, so an action's effect is visible at once. */
+/** A card that opens beside the picture for the selected item. On a narrow page it lies over the window's lower half. */
 
 import { el } from "./dom.ts";
 
@@ -21,7 +21,9 @@ export class Panel {
     );
     this.root.hidden = false;
     this.root.focus({ preventScroll: true });
-    this.root.scrollIntoView({ block: "nearest" });
+    // What was clicked stays in sight, so that an action's effect is visible at once.
+    const isOverlay = getComputedStyle(this.root).position === "fixed";
+    (isOverlay ? this.#previousFocus : this.root)?.scrollIntoView({ block: "nearest" });
   }
 
   /** Hides the panel and returns the keyboard focus to where it was. */

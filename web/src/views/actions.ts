@@ -1,24 +1,20 @@
-/** The actions that the page offers. The lab lists them, and responds to each request with the equivalent YAML. */
+/** The actions that the page offers, and the panels in which it offers them. The lab lists them. */
 
-import type { Answer, Action, Done, Member, Order, System } from "../model/contract.ts";
+import type { Action, Fault, Member, System } from "../model/contract.ts";
 import { groupByWorkload, isLarge } from "../model/workloads.ts";
-import { el, setText } from "../ui/dom.ts";
-import { describeFault as describe } from "../model/faults.ts";
-import { prefixNamespace } from "../model/namespaces.ts";
+import { el, renderIfChanged, setAttribute } from "../ui/dom.ts";
+import { getEdges } from "../model/geometry.ts";
+import { getNamespace, prefixNamespace } from "../model/namespaces.ts";
+import type { Scope } from "../model/namespaces.ts";
 import type { Panel } from "../ui/panel.ts";
-import type { State } from "../model/state.ts";
 import type { Selection } from "../topology/topology.ts";
 import { fetchDocument } from "../model/request.ts";
-import { addSessionKey } from "../model/session.ts";
-import { formatDuration } from "../model/format.ts";
+import { formatCount } from "../model/format.ts";
+import type { Settings } from "../systems/sharding/model.ts";
+import { Form, isRepeatedClick } from "./action-form.ts";
+import type { View } from "./view.ts";
 
-const DEFAULT_SCENARIO = "raft-leader-partition";
-const DURATIONS_S = [5, 10, 20, 30, 60];
-
-const PHASE_MESSAGES = {
-  waiting: "The fault is about to begin", standing: "The fault is active", healing: "The fault has ended; probes are checking that it is gone",
-  over: "The fault is over", refused: "The fault was refused",
-};
+const MITIGATOR_MODES = { off: "Off", observe: "Observe", act: "On" };
 
 export class Actions {
   readonly root = el("div", { class: "tools" });
@@ -27,8 +23,7 @@ export class Actions {
   #actions: Action[] = [];
   #form: Form | undefined;
 
-  /** `getState` returns the lab's latest state. `namespace` is set if the page shows only that namespace. */
-  constructor(private readonly panel: Panel, private readonly getState: () => State, private readonly namespace?: string) {}
+  constructor(private readonly panel: Panel, private readonly getView: () => View, private readonly scope: Scope) {}
 
   /** Fetches the actions and draws their buttons. If the lab refuses the request, there are none. */
   async load(): Promise<void> {
@@ -46,32 +41,47 @@ export class Actions {
   }
 
   #openForm(action: Action): void {
-    this.#open(action.title, (form) =>
-      action.name === "heal" ? this.#drawHealForm(action, form) : [form.drawScenarioSelect(action), form.drawButton(action, { namespace: this.namespace })]);
+    if (action.on === "scenario") this.#openScenarios(action);
+    else this.#openHeal(action);
   }
 
-  /** Lists the faults and heals exactly those, not one that somebody else creates meanwhile. */
-  #drawHealForm(action: Action, form: Form): Node[] {
-    const { faults, systems } = this.getState();
-    const active = [...faults.values()].filter(({ phase = "waiting" }) => phase === "standing" || phase === "waiting");
-    if (!active.length) return [el("p", {}, `No fault is active${this.namespace ? ` in ${this.namespace}` : ""}.`)];
-    return [
-      el("ul", { class: "choice" }, ...active.map((fault) => el("li", {}, prefixNamespace(describe(fault, systems.get(fault.system ?? "")), fault.id, true)))),
-      form.drawButton(action, { faults: active.map((fault) => fault.id) }, active.length > 1 ? `Heal these ${active.length} faults` : "Heal this fault"),
-    ];
+  #openScenarios(action: Action): void {
+    const { only: namespace, system } = this.scope;
+    const form = this.#open(action.title, (form) => [
+      form.drawScenarioSelect(action), form.drawButton(action, { namespace }),
+      !!system && el("p", { class: "hint" }, "A scenario deploys its own system, so the page then shows all systems."),
+    ]);
+    if (system) form.onDone = () => (location.search = namespace ? `?namespace=${encodeURIComponent(namespace)}` : "");
+  }
+
+  /** Lists the faults and heals exactly those, not one that the user has not seen. */
+  #openHeal(action: Action): void {
+    this.#open(action.title, (form) => {
+      const button = form.drawButton(action, () => ({ faults: form.faults.listOpen() }));
+      const none = el("p", {}, `No fault is active or waiting${this.scope.only ? ` in ${this.scope.only}` : ""}.`);
+      form.onUpdate = () => {
+        const count = form.faults.listOpen().length;
+        button.hidden = !count;
+        none.hidden = !!count;
+        renderIfChanged(button, String(count), () => [`Heal ${formatCount(count, "fault")}`]);
+      };
+      return [button, none];
+    }, () => true);
   }
 
   /** Opens the actions for a member, or for the link between two members. */
   choose({ system, member, source, target }: Selection, systemState: System | undefined): void {
     const memberNames = (systemState?.members ?? []).map((member) => member.name);
     const findActions = (target: Action["on"]): Action[] => this.#actions.filter((action) => action.on === target);
+    const isNear = (fault: Fault): boolean => getNamespace(fault.system ?? fault.id) === getNamespace(system);
     if (source && target) {
+      const ends = [source, target];
       this.#open(prefixNamespace(`${source} – ${target}`, system, true), (form) => [
         form.drawDurationSelect(),
         ...findActions("edge").flatMap((action) =>
           [[source, target], [target, source]].map(([from = "", to = ""]) =>
             form.drawButton(action, { system, source: from, target: to }, `${action.title}: ${from} → ${to}`))),
-      ]);
+      ], (fault) => isNear(fault) && getEdges(fault).some((edge) => ends.includes(edge.source) && ends.includes(edge.target)));
     } else if (member) {
       const pick = (target: string): void => this.choose({ system, source: member, target }, systemState);
       const links = isLarge(systemState?.members) ? [drawPodSelect(systemState?.members?.filter((other) => other.name !== member) ?? [], pick)]
@@ -80,20 +90,45 @@ export class Actions {
         form.drawDurationSelect(), ...findActions("member").map((action) => form.drawButton(action, { system, member })),
         findActions("edge").length > 0 && links.length > 0 && el("p", { class: "links" }, "Only its link to ", ...links),
         !!systemState?.keys && findActions("key").length > 0 && form.drawKeyFields(findActions("key"), { system, member }),
-      ]);
+      ], (fault) => isNear(fault) && !!fault.members?.includes(member));
     }
   }
 
-  #open(title: string, fill: (form: Form) => (Node | false)[]): void {
-    const form = (this.#form = new Form(this.refusal));
-    const children = fill(form).filter((child): child is Node => !!child);
-    this.panel.open(title, el("div", { class: "action-list" }, ...children), form.preview, form.status, form.faultStatus, form.yaml, form.copy);
+  /** Fills the top of a system's card: how to inject a fault, and the switch of a mitigator. */
+  drawControls(container: HTMLElement, system: System): void {
+    const { mitigator }: Settings = system.drawing?.settings ?? {};
+    const action = mitigator && this.#actions.find(({ on }) => on === "mitigator");
+    const folded = container.parentElement?.querySelector(":scope > details:not([open]) > summary")?.textContent;
+    const hint = folded ? `To inject a fault, open “${folded}” and click a member.` : "To inject a fault, click a member or a line.";
+    renderIfChanged(container, JSON.stringify([hint, !!action]), () => [el("p", { class: "hint" }, hint), action && this.#drawSwitch(action, system)]);
+    for (const button of container.querySelectorAll("button")) setAttribute(button, "aria-pressed", String(button.value === mitigator?.mode));
   }
 
-  /** Shows the phase of the fault that was created last, which may be refused or have to wait. */
-  update(state: State): void {
-    const fault = this.#form && state.faults.get(this.#form.faultId ?? "");
-    if (fault) setText(this.#form?.faultStatus as Element, `${PHASE_MESSAGES[fault.phase ?? "waiting"]}${fault.message ? `: ${fault.message}` : "."}`);
+  #drawSwitch(action: Action, { id, name }: System): HTMLElement {
+    const title = `${action.title} of ${name}`;
+    const buttons = Object.entries(MITIGATOR_MODES).map(([mode, label]) => {
+      const click = (event: MouseEvent): void => {
+        if (isRepeatedClick(event)) return;
+        const form = this.#open(title);
+        if (!this.refusal) void form.send(action, { system: id, mode });
+      };
+      return el("button", { type: "button", value: mode, click }, label);
+    });
+    return el("div", { class: "switch", role: "group", "aria-label": title }, el("b", {}, action.title), ...buttons);
+  }
+
+  /** Opens a panel with the controls of `fill`. It follows the faults that it creates, and those that `concerns` selects. */
+  #open(title: string, fill?: (form: Form) => (Node | false)[], concerns: (fault: Fault) => boolean = () => false): Form {
+    const form = (this.#form = new Form(this.getView(), this.refusal, concerns));
+    const children = form.draw(fill?.(form) ?? []);
+    form.update();
+    this.panel.open(title, ...children);
+    return form;
+  }
+
+  /** Brings the open panel up to date with the lab. */
+  update(): void {
+    this.#form?.update();
   }
 }
 
@@ -102,107 +137,4 @@ function drawPodSelect(members: readonly Member[], pick: (name: string) => void)
     ...[...groupByWorkload(members)].map(([label, pods]) => el("optgroup", { label }, ...pods.map(({ name }) => el("option", { value: name }, name)))));
   select.addEventListener("change", () => pick(select.value));
   return select;
-}
-
-function describeAnswer({ value, error, member, term, tookMs = 0 }: Answer, { key = "", value: written }: Order): string {
-  const subject = `${member ?? "The member"}${term === undefined ? "" : `, term ${term},`}`;
-  if (error) return `${subject} did not do it: ${error.replace(/\.$/, "")}.`;
-  let outcome = `says that ${key} is “${value}”`;
-  if (written !== undefined) outcome = `has written ${key}`;
-  else if (value === undefined) outcome = `has no key ${key}`;
-  return `${subject} ${outcome} (${formatDuration(tookMs)}).`;
-}
-
-/** The controls of one panel, and the result of the last action. */
-class Form {
-  readonly status = el("p", { role: "status" });
-  readonly faultStatus = el("p", { class: "after", role: "status" });
-  /** The id of the fault that was created last. */
-  faultId: string | undefined;
-  readonly yaml = el("pre", { hidden: true, tabindex: 0, "aria-label": "YAML" });
-  readonly copy = el("button", { type: "button", hidden: true }, "Copy the YAML");
-  readonly #previewBox = el("input", { type: "checkbox" });
-  readonly preview = el("label", { class: "only" }, this.#previewBox, " Do nothing, only show how");
-  #seconds = 10;
-  #scenario: string | undefined;
-
-  constructor(private readonly refusal: string) {
-    this.copy.addEventListener("click", () => void this.#copy());
-    if (refusal) this.status.append(`This needs the lab’s token. ${refusal}`);
-  }
-
-  drawDurationSelect(): HTMLElement {
-    const select = el("select", {}, ...DURATIONS_S.map((seconds) => el("option", { value: seconds }, `${seconds} s`)));
-    select.value = String(this.#seconds);
-    select.addEventListener("change", () => (this.#seconds = Number(select.value)));
-    return el("label", {}, "For ", select);
-  }
-
-  drawScenarioSelect(action: Action): HTMLElement | false {
-    if (action.on !== "scenario") return false;
-    const select = el("select", {}, ...(action.choices ?? []).map((scenario) => el("option", { value: scenario }, scenario)));
-    const about = el("p", { class: "about", role: "status" });
-    const choose = (): void => {
-      this.#scenario = select.value;
-      setText(about, action.about?.[select.value] ?? "");
-    };
-    select.addEventListener("change", choose);
-    if (action.choices?.includes(DEFAULT_SCENARIO)) select.value = DEFAULT_SCENARIO;
-    choose();
-    return el("div", { class: "choice" }, el("label", {}, "Scenario ", select), about);
-  }
-
-  /** Draws the fields and buttons that read or write a key as a client of this member. */
-  drawKeyFields(actions: readonly Action[], order: Partial<Order>): HTMLElement {
-    const drawField = (label: string, value: string): HTMLInputElement =>
-      el("input", { type: "text", "aria-label": label, placeholder: label, value, autocomplete: "off", spellcheck: "false", maxlength: 4000 });
-    const [key, value] = [drawField("Key", "greeting"), drawField("Value", "hello")];
-    return el("fieldset", {}, el("legend", {}, "Ask it for a key, as its clients do"),
-      ...actions.flatMap((action) => {
-        const writes = action.name === "write";
-        return [writes ? value : key, this.drawButton(action, () => ({ ...order, key: key.value, ...(writes && { value: value.value }) }))];
-      }));
-  }
-
-  drawButton(action: Action, order: Partial<Order> | (() => Partial<Order>), title = action.title): HTMLElement {
-    const act = (): void => void this.#send({ ...(typeof order === "function" ? order() : order), action: action.name });
-    return el("button", { type: "button", class: "action-button", disabled: !!this.refusal, click: act }, title);
-  }
-
-  async #send(order: Order): Promise<void> {
-    const preview = this.#previewBox.checked;
-    setText(this.status, preview ? "Asking" : "Doing it");
-    try {
-      const response = await fetch(addSessionKey("v1/lab/actions"), {
-        method: "POST",
-        headers: { "Content-Type": "application/json" },
-        body: JSON.stringify({ ...order, scenario: this.#scenario, seconds: this.#seconds, preview }),
-      });
-      if (!response.ok) throw new Error((await response.text()).trim() || `The lab answered ${response.status}`);
-      const done = (await response.json()) as Done;
-      this.faultId = preview ? undefined : done.ids?.[0];
-      setText(this.faultStatus, "");
-      const equivalent = done.command || done.yaml;
-      const intro = done.command ? "The same in a terminal:" : "The same with kubectl:";
-      setText(this.yaml, equivalent);
-      this.yaml.hidden = this.copy.hidden = !equivalent;
-      setText(this.copy, done.command ? "Copy the command" : "Copy the YAML");
-      let result = "Done.";
-      if (preview) result = "Nothing was done.";
-      else if (done.answer) result = describeAnswer(done.answer, order);
-      setText(this.status, `${result} ${intro}`);
-    } catch (error) {
-      setText(this.status, (error as Error).message);
-    }
-  }
-
-  async #copy(): Promise<void> {
-    try {
-      await navigator.clipboard.writeText(this.yaml.textContent ?? "");
-      setText(this.status, "Copied");
-    } catch {
-      getSelection()?.selectAllChildren(this.yaml);
-      setText(this.status, "The browser does not let the page copy: it is selected, press Ctrl+C");
-    }
-  }
 }

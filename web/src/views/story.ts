@@ -2,7 +2,7 @@
 
 import { HINT, showCausalOrder } from "./causality.ts";
 import type { Mark, Run } from "../model/contract.ts";
-import { el, setAttribute, renderIfChanged } from "../ui/dom.ts";
+import { el, setAttribute, setText, renderIfChanged } from "../ui/dom.ts";
 import { listRecentEvents } from "../model/event-log.ts";
 import type { History } from "../model/history.ts";
 import { drawSummary, drawVerdictBadge } from "./summary.ts";
@@ -13,6 +13,8 @@ import type { State } from "../model/state.ts";
 import { formatTime, humanize, formatDuration } from "../model/format.ts";
 
 const SIGNS = { pass: "✓", fail: "✗", unknown: "?" } as const;
+/** The key under which a tab remembers the run whose card was closed. */
+const CLOSED_RUN = "faultlab-closed-run";
 
 export class Story {
   readonly root: HTMLElement;
@@ -23,8 +25,8 @@ export class Story {
   #marks: readonly Mark[] = [];
   readonly #details = el("input", { type: "checkbox" });
 
-  /** Whether this page can replay past runs. */
-  canReplay = false;
+  /** Whether this is the live page, where a finished run can be closed or replayed. */
+  isLive = false;
   /** Whether several namespaces are shown, so that each line has to name its own. */
   showsNamespaces = false;
   /** When the load began. The times in the run's story count from then. */
@@ -45,9 +47,14 @@ export class Story {
     setAttribute(this.#scroll, "aria-label", `What happened, ${label}`);
   }
 
+  /** Returns whether the user has closed this run's card. */
+  isClosed(run: Run): boolean {
+    return this.isLive && !!run.verdict && sessionStorage.getItem(CLOSED_RUN) === run.id;
+  }
+
   update(state: State, { marks, faults, systems }: History, atMs: number, zeroMs: number): void {
     const run = findCurrentRun(state);
-    this.#run.hidden = !run;
+    this.#run.hidden = !run || this.isClosed(run);
     if (run) renderIfChanged(this.#run, JSON.stringify([run, this.showsNamespaces, run.endedMs ? 0 : Math.floor(atMs / 1000)]), () => this.#drawRun(run, atMs, zeroMs));
     const details = this.#details.checked;
     const recent = listRecentEvents(state, marks, faults.values(), atMs, details, new Set(findParents(systems.values()).keys()));
@@ -79,7 +86,8 @@ export class Story {
     const summary = run.lesson ? [drawSummary(run.lesson, run.tiles)] : [];
     const children = [
       el("header", {}, el("h2", {}, run.title || run.name, this.showsNamespaces && el("small", {}, ` in ${run.namespace}`)),
-        run.verdict ? drawVerdictBadge(run.verdict, run.lesson) : el("strong", { class: "verdict" }, humanize(run.phase ?? ""))),
+        run.verdict ? drawVerdictBadge(run.verdict, run.lesson) : el("strong", { class: "verdict" }, humanize(run.phase ?? "")),
+        this.isLive && run.verdict && el("button", { type: "button", "aria-label": "Close this run", click: () => sessionStorage.setItem(CLOSED_RUN, run.id) }, "✕")),
       // An Inconclusive run's reasons come first, because they qualify its summary. A Fail's summary already says what broke.
       ...(run.verdict === "Inconclusive" ? [...reasons, ...summary] : [...summary, ...reasons]),
       el("ol", { class: "phases", "aria-label": "Phases" }, ...phases),
@@ -91,10 +99,19 @@ export class Story {
       children.push(el("details", {}, el("summary", {}, "The run in sentences"), offset, ...run.story.map((text) => el("p", {}, text))));
     }
     if (run.verdict && links.length) {
-      const replayLink = this.canReplay && el("a", { class: "again", href: `?run=${encodeURIComponent(run.id)}` }, "Play it again");
+      const replayLink = this.isLive && el("a", { class: "again", href: `?run=${encodeURIComponent(run.id)}` }, "Play it again");
       children.push(el("p", { class: "links" }, ...(replayLink ? [replayLink] : []), ...links));
     }
+    if (run.verdict) children.push(this.#drawExpander());
     return children;
+  }
+
+  /** Draws the button that shows the rest of a finished run's card. Only a narrow page hides that. */
+  #drawExpander(): HTMLElement {
+    const toggle = (isExpanded?: boolean): void => setText(button, this.#run.classList.toggle("expanded", isExpanded) ? "Show less" : "Show more");
+    const button = el("button", { type: "button", class: "expander as-link", click: () => toggle() });
+    toggle(this.#run.classList.contains("expanded"));
+    return button;
   }
 }
 

@@ -1,7 +1,7 @@
 /** Draws the recorded history at the player's position, for the live lab, a replay, or a run inside its report. */
 
 import { SystemCard } from "../topology/card.ts";
-import type { Change } from "../model/contract.ts";
+import type { Change, System } from "../model/contract.ts";
 import { el, setAttribute } from "../ui/dom.ts";
 import { History } from "../model/history.ts";
 import { spansNamespaces } from "../model/namespaces.ts";
@@ -44,6 +44,8 @@ export class View {
   readonly systems = el("div", { class: "systems" });
   /** Called after each redraw. */
   onDrawn: (state: State) => void = () => undefined;
+  /** Fills the controls of a system's card, after each redraw. */
+  drawControls: (container: HTMLElement, system: System) => void = () => undefined;
   readonly #cards = new Map<string, SystemCard>();
   #finalSnapshot = NO_RUN;
   #label = "";
@@ -141,7 +143,7 @@ export class View {
   #getFinalSnapshot(state: State): FinalSnapshot {
     const run = findCurrentRun(state);
     const atMs = run?.phases?.find((phase) => phase.name === "Check")?.beganMs ?? run?.endedMs;
-    if (!run || atMs === undefined) return NO_RUN;
+    if (!run || atMs === undefined || this.story.isClosed(run)) return NO_RUN;
     if (this.#finalSnapshot.atMs !== atMs || this.#finalSnapshot.firstMs !== this.history.firstMs) {
       const finalState = this.history.getStateAt(atMs);
       const systems = new Map([...finalState.systems].filter(([id]) => run.systems?.includes(id)));
@@ -174,6 +176,8 @@ export class View {
       // The picture of a deleted system stands still while the timeline moves on.
       const fromMs = isGone ? atMs - this.player.widthMs : this.player.fromMs;
       card.update(isGone ? snapshot.state : state, this.history, { fromMs, toMs: fromMs + this.player.widthMs, zeroMs: this.timeline.getZeroMs() }, atMs, isGone);
+      card.controls.hidden = isGone;
+      this.drawControls(card.controls, system);
     }
     const parents = findParents(systems.values());
     for (const [id, card] of this.#cards) {

@@ -1,9 +1,11 @@
-"""The actions of the web UI. Each creates the same resource as kubectl would, and shows it."""
+"""The actions of the web UI. Each makes the same change as kubectl would, and shows it."""
 
 import asyncio
+import json
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
@@ -22,7 +24,7 @@ from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound, Refused
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import UiAction
-from faultlab_operator.faults.rounds import awaits_round
+from faultlab_operator.faults.rounds import is_waiting
 from faultlab_operator.faults.state import HEAL_NOW, is_finished, parse_fault
 from faultlab_operator.http.responses import make_json_response
 from faultlab_operator.http.web_ui import all_members
@@ -34,6 +36,7 @@ from faultlab_operator.http.web_ui.keys import (
 )
 from faultlab_operator.replay.view_model import format_id, get_key_value_protocol
 from faultlab_operator.resources.base import API_VERSION
+from faultlab_operator.scenario.ownership import list_scenario_owners
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
@@ -43,6 +46,7 @@ MAX_REQUEST_BYTES: Final = 16 * 1024
 """The maximum size of a request in bytes."""
 RUN: Final = Action("run", "Run a scenario", "scenario")
 HEAL: Final = Action("heal", "Heal faults", "lab")
+MITIGATOR: Final = Action("mitigator", "Mitigator", "mitigator")
 READ: Final = Action("read", "Read", "key")
 WRITE: Final = Action("write", "Write", "key")
 
@@ -64,7 +68,7 @@ class Actions:
         ]
 
     async def list_actions(self, _request: web.Request) -> web.Response:
-        """Serves the available actions: run a library scenario, inject each fault, read, write and heal."""
+        """Serves the available actions. Running a scenario is among them only if there is a library."""
         fault_actions = [
             Action(ui_action.name, ui_action.title, ui_action.on)
             for _, ui_action in self._fault_actions.values()
@@ -75,7 +79,7 @@ class Actions:
             if descriptions
             else []
         )
-        return make_json_response(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
+        return make_json_response(ActionList((*runs, *fault_actions, READ, WRITE, MITIGATOR, HEAL)))
 
     async def perform_action(self, request: web.Request) -> web.Response:
         """Performs the action in the request's body (201), or only previews it (200)."""
@@ -103,12 +107,16 @@ class Actions:
         """
         if action_request.action == HEAL.name:
             return await self._heal(action_request)
+        if action_request.action == MITIGATOR.name:
+            return await self._switch_mitigator(action_request)
         if action_request.action == RUN.name:
             return await self._run_library_scenario(action_request)
         if action_request.action in (READ.name, WRITE.name):
             return await self._read_or_write_key(action_request)
         if action_request.action not in self._fault_actions:
-            names = ", ".join((RUN.name, *self._fault_actions, READ.name, WRITE.name, HEAL.name))
+            names = ", ".join(
+                (RUN.name, *self._fault_actions, READ.name, WRITE.name, MITIGATOR.name, HEAL.name)
+            )
             raise web.HTTPUnprocessableEntity(
                 text=f"there is no action {action_request.action[:50]!r}: write one of {names}\n"
             )
@@ -214,31 +222,56 @@ class Actions:
         return Done("", command=command, answer=reply)
 
     async def _heal(self, action_request: Order) -> Done:
-        """Ends the active faults that the request selects early, by setting their annotation.
+        """Ends the waiting and active faults that the request selects, by setting their annotation.
 
         Returns their ids and the equivalent kubectl commands. A preview changes nothing.
         """
+        waiting: list[Key] = []
         active: list[Key] = []
         for kind in FAULTS:
             for obj in self._services.cache.list(kind):
-                fault = parse_fault(obj)
-                if fault is not None and is_finished(fault) and not awaits_round(fault):
-                    continue
                 key = get_object_key(obj)
-                is_in_namespace = action_request.namespace in (None, key.namespace)
-                if is_in_namespace and (
-                    action_request.faults is None or format_id(key) in action_request.faults
-                ):
+                if action_request.namespace not in (None, key.namespace):
+                    continue
+                if action_request.faults is not None and format_id(key) not in action_request.faults:
+                    continue
+                fault = parse_fault(obj)
+                if fault is not None and is_waiting(fault):
+                    waiting.append(key)
+                elif fault is None or not is_finished(fault):
                     active.append(key)
+        # A waiting fault would begin as soon as the one that holds its targets has ended.
+        keys = [*waiting, *active]
         if not action_request.preview:
-            healing = {"metadata": {"annotations": {HEAL_NOW: "now"}}}
-            for key in active:
-                await self._services.kube.patch(*key, healing)
+            for key in keys:
+                with suppress(NotFound):  # Deleting it has ended it too.
+                    await self._services.kube.patch(*key, {"metadata": {"annotations": {HEAL_NOW: "now"}}})
         lines = [
             f"# kubectl annotate {key.kind.lower()} {key.name} -n {key.namespace} {HEAL_NOW}=now\n"
-            for key in active
+            for key in keys
         ]
-        return Done("".join(lines) or "# no fault is active\n", tuple(map(format_id, active)))
+        return Done("".join(lines) or "# no fault is active\n", tuple(map(format_id, keys)))
+
+    async def _switch_mitigator(self, action_request: Order) -> Done:
+        """Sets a ShardedStore's `spec.mitigator.mode` unless previewing, and returns the kubectl command.
+
+        Raises 422 for any other system, and for a Scenario's store, whose verdict names its settings.
+        """
+        key, obj = self._find_system(action_request)
+        if key.kind != "ShardedStore" or action_request.mode is None:
+            raise web.HTTPUnprocessableEntity(
+                text=f"{MITIGATOR.name} needs a ShardedStore, and a mode: off, observe or act\n"
+            )
+        if list_scenario_owners(obj):
+            raise web.HTTPUnprocessableEntity(
+                text=f"{key.name} belongs to a scenario, whose verdict is about the scenario's own settings: "
+                "run it again with `--set mitigator.mode=MODE`\n"
+            )
+        patch = {"spec": {"mitigator": {"mode": action_request.mode}}}
+        if not action_request.preview:
+            await self._services.kube.patch(*key, patch)
+        command = f"kubectl patch shardedstore {key.name} -n {key.namespace} --type merge -p"
+        return Done("", command=f"{command} '{json.dumps(patch)}'")
 
     async def _run_library_scenario(self, action_request: Order) -> Done:
         """Creates the named Scenario of the library, unless previewing, and returns its YAML and uid.

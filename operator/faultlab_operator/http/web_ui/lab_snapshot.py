@@ -27,9 +27,10 @@ from faultlab_operator.core.keys import get_object_key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.machines import Machines, find_machines
 from faultlab_operator.faults.resource import FaultResource
+from faultlab_operator.faults.rounds import is_waiting
 from faultlab_operator.faults.state import (
     FaultIndex,
-    is_finished,
+    is_heal_requested,
     is_healing,
     is_wanted,
 )
@@ -213,18 +214,18 @@ class LabSnapshots:
         for fault in self._fault_index.all():
             status = fault.status
             ended_ms = parse_unix_ms(status.heal_verified_at or status.healed_at)
-            if fault.spec.dry_run or (ended_ms is not None and ended_ms < recent_ms):
+            waits = is_waiting(fault)
+            if fault.spec.dry_run or (ended_ms is not None and ended_ms < recent_ms and not waits):
                 continue
-            phase: FaultPhase = "waiting"
-            if status.injected_at:
-                if is_wanted(fault, now):
-                    phase = "waiting" if status.lifted else "standing"
-                elif is_healing(fault, now):
-                    phase = "healing"
-                else:
-                    phase = "over"
-            elif is_finished(fault):
-                phase = "refused"
+            phase: FaultPhase = "refused"
+            if waits:
+                phase = "waiting"
+            elif status.injected_at and is_wanted(fault, now):
+                phase = "waiting" if status.lifted else "standing"
+            elif is_healing(fault, now):
+                phase = "healing"
+            elif status.injected_at or is_heal_requested(fault):
+                phase = "over"
             masked = self._get_masked(fault.scenario.uid) if fault.scenario else _NO_SCENARIO
             version = fault.metadata.resource_version, phase, masked
             yield self._get_cached((fault.kind_name, fault.id), version, _build_fault, fault, phase, masked)

@@ -2,13 +2,14 @@
 
 from collections import Counter
 from collections.abc import Mapping
-from typing import Final
+from typing import Any, Final
 
 from faultlab.contract.facts import facts_of
 from faultlab.contract.run import MemberView, RunEvent, find_leader
 from faultlab.contract.sharding import LoadSample, ShardsStatus
-from faultlab.contract.web_ui import HotKey, Move, NodeLoad, ShardLoad, Spread
+from faultlab.contract.web_ui import HotKey, Mitigation, Move, NodeLoad, ShardLoad, Spread
 from faultlab.contract.web_ui.drawing import Drawing, Key, Titles
+from faultlab_operator.common.times import parse_time
 
 DRAWING: Final = Drawing(
     picture="sharding",
@@ -36,9 +37,9 @@ DRAWING: Final = Drawing(
 
 
 def build_live_views(
-    system: str, at_ms: int, views: Mapping[str, MemberView], *_: object
+    system: str, at_ms: int, views: Mapping[str, MemberView], store_status: Mapping[str, Any]
 ) -> tuple[Spread, ...]:
-    """Returns the load distribution that the directory's leader reports; empty without a leader."""
+    """Returns the load that the directory's leader reports, and the mitigations; empty without a leader."""
     view = views.get(find_leader(views) or "")
     if view is None or not isinstance(view.status, ShardsStatus):
         return ()
@@ -79,7 +80,14 @@ def build_live_views(
         for move in status.moves
     )
     hot = tuple(HotKey(hot_key.key, hot_key.share) for hot_key in status.hot_keys)
-    return (Spread(at_ms, system, nodes, shards, moves, hot, status.max_to_mean, status.mitigator),)
+    rules = tuple(map(_build_mitigation, store_status.get("rulesInForce") or ()))
+    return (Spread(at_ms, system, nodes, shards, moves, hot, status.max_to_mean, status.mitigator, rules),)
+
+
+def _build_mitigation(rule: Mapping[str, Any]) -> Mitigation:
+    not_before = rule.get("notBefore")
+    not_before_ms = round(parse_time(not_before).timestamp() * 1000) if not_before else None
+    return Mitigation(rule["what"], rule["undone"], not_before_ms)
 
 
 def build_replay_view(system: str, at_ms: int, event: RunEvent) -> Spread | None:

@@ -148,7 +148,8 @@ class Onset(Document, frozen=True):
 
 
 type FaultPhase = Literal["waiting", "standing", "healing", "over", "refused"]
-"""`healing`: the fault has ended, and the heal is being verified."""
+"""`waiting`: it may still begin, or begin again, as when another fault holds its targets. `healing`: it has
+ended, and the heal is being verified. `refused`: it never begins."""
 
 
 class Fault(Document, frozen=True, tag="fault", tag_field="type"):
@@ -313,6 +314,16 @@ class HotKey(Document, frozen=True):
     """A share of all operations, 0 to 1."""
 
 
+class Mitigation(Document, frozen=True):
+    """A mitigation that is in force: an entry of a ShardedStore's `status.rulesInForce`."""
+
+    what: str
+    undone: str
+    """When it is undone, in words."""
+    not_before_ms: int | None = None
+    """Until when it stays even if it is unnecessary."""
+
+
 class Spread(Document, frozen=True, tag="spread", tag_field="type"):
     """A sharded system's current load distribution: one column of the heat map."""
 
@@ -327,6 +338,8 @@ class Spread(Document, frozen=True, tag="spread", tag_field="type"):
     """The busiest node relative to the mean: 1 is even."""
     mitigator: str | None = None
     """The mitigator's mode: `off`, `observe` or `act`. None if not measured."""
+    mitigations: tuple[Mitigation, ...] | None = None
+    """None in a replay."""
 
 
 class Hold(Document, frozen=True):

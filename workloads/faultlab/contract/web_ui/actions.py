@@ -13,8 +13,9 @@ class Action(Document, frozen=True):
     name: str
     title: str
     """The button's label."""
-    on: Literal["lab", "scenario", "member", "edge", "key"]
-    """The kind of target, which `Order` has to name. `key`: a member, and a key that it is asked for."""
+    on: Literal["lab", "scenario", "member", "edge", "key", "mitigator"]
+    """The kind of target, which `Order` has to name. `key`: a member, and a key that it is asked for.
+    `mitigator`: a ShardedStore, and a mode."""
     choices: tuple[str, ...] = ()
     """The names of the library's scenarios, if `on` is `scenario`."""
     about: dict[str, str] = msgspec.field(default_factory=dict)
@@ -50,6 +51,8 @@ class Order(Document, frozen=True, forbid_unknown_fields=True):
     """Where to run a scenario, or whose faults to heal. Without it `heal` covers all namespaces."""
     faults: tuple[str, ...] | None = None
     """Heal only the faults with these ids."""
+    mode: Literal["off", "observe", "act"] | None = None
+    """The new `spec.mitigator.mode` of `system`."""
 
 
 class Answer(Document, frozen=True):

@@ -151,6 +151,8 @@ async def test_nothing_is_done_for_other_sites_even_with_it(
         ({**PAUSE, "action": "read", "key": "k", "member": "demo-9"}, 422, "member of demo-0"),
         ({**PAUSE, "action": "read"}, 422, "needs a key"),
         ({**PAUSE, "action": "write", "key": "k"}, 422, "and a value"),
+        ({"action": "mitigator", "system": "RaftCluster/lab/demo", "mode": "act"}, 422, "ShardedStore"),
+        ({"action": "mitigator", "mode": "on"}, 400, "mode"),
     ],
 )
 async def test_what_cannot_be_done_is_refused_with_what_to_write(
@@ -247,6 +249,16 @@ async def test_keys_of_a_store_with_tls_are_refused_with_another_way(
     lab.cache.put({"kind": "ExistingSystem", "metadata": metadata, "spec": spec, "status": status})
     order = {"action": "read", "system": "ExistingSystem/lab/mine", "member": "redis-0", "key": "k"}
     assert "own client" in (await refusal(page, order))[1]
+
+
+async def test_the_mitigator_of_a_scenarios_store_is_left_alone(
+    page: aiohttp.ClientSession, kube: FakeKube, lab: Lab
+) -> None:
+    metadata = {"name": "shards", "namespace": "lab", "uid": "s", "ownerReferences": [{"kind": "Scenario"}]}
+    lab.cache.put({"kind": "ShardedStore", "metadata": metadata, "spec": {}})
+    order = {"action": "mitigator", "system": "ShardedStore/lab/shards", "mode": "act"}
+    assert_mentions((await refusal(page, order))[1], "scenario", "--set")
+    assert not kube.patched
 
 
 async def test_heal_all_asks_it_of_each_fault_that_is_active(

@@ -94,24 +94,26 @@ def _propose_reverts(
             hits = estimate_cache_hits(reads, writes, len(snapshot.measured), snapshot.map.mitigation)
             shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), hits)
             explanation = (
-                f"{formatting.format_key(rule.key)} has {reads:.0f} reads and {writes:.0f} writes a second: "
-                "its leader answers again"
+                f"the cache of {formatting.format_key(rule.key)} is dropped: the key has {reads:.0f} reads "
+                f"and {writes:.0f} writes a second, which its leader answers again"
             )
             yield Revert(DropRule(rule), shift, explanation)
         elif isinstance(rule, SubSharded) and rule.written:
             writes = snapshot.get_key_writes(rule.key)
             shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), writes)
             explanation = (
-                f"{formatting.format_key(rule.key)} is written {writes:.0f} times a second: "
-                "it is one counter again"
+                f"the parts of {formatting.format_key(rule.key)} are folded into one counter: "
+                f"it is written {writes:.0f} times a second"
             )
             yield Revert(DropRule(rule), shift, explanation)
     for shard, placement in snapshot.map.shards.items():
         if shard not in snapshot.busy_shards and placement.readers > readers:
             reads = snapshot.get_shard_reads(shard)
             shift = _shift_to_leader(snapshot, shard, reads * (1 - (1 + readers) / (1 + placement.readers)))
-            outcome = f"{readers} of its followers will do" if readers else "its leader answers alone again"
-            explanation = f"{formatting.format_shard(shard)} is read {reads:.0f} times a second: {outcome}"
+            explanation = (
+                f"the extra read replicas of {formatting.format_shard(shard)} are withdrawn: "
+                f"it is read {reads:.0f} times a second"
+            )
             yield Revert(SetReaders(shard, readers), shift, explanation)
     for new_shard, shard in sorted(split_from.items(), reverse=True):  # The latest split is merged first.
         if {new_shard, shard} & snapshot.busy_shards or new_shard not in snapshot.shards:
@@ -121,8 +123,8 @@ def _propose_reverts(
         giver = snapshot.leaders[new_shard]
         shift = {} if receiver is None or receiver == giver else {receiver: load, giver: -load}
         explanation = (
-            f"{formatting.format_shard(new_shard)} has {load:.0f} operations a second:"
-            f" it goes back to {formatting.format_shard(shard)}"
+            f"{formatting.format_shard(new_shard)} is merged back into {formatting.format_shard(shard)}: "
+            f"it has {load:.0f} operations a second"
         )
         yield Revert(MergeShard(new_shard, shard), shift, explanation)
 
