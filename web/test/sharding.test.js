@@ -37,6 +37,12 @@ test("a load that nobody reports is a gap, and not zero or the last value", () =
   assert.deepEqual(listStretches(scene, (sample) => sample.nodes.get("a")?.name), [["a", 1000, 2000], ["a", 3000, 5000], ["a", 7000, 9000]]);
 });
 
+test("a live report's rates are drawn in the second in which they were measured", () => {
+  const late = [spread(2000, {}), spread(4250, { refusedPerSecond: 9 }), spread(5250, {})].map((change) => ({ ...change, lagMs: 1250 }));
+  const findOverloads = (atMs) => listStretches(makeScene([system(100, "a"), ...late], atMs), (sample) => describeOverload(sample).length ? "refuses" : undefined);
+  assert.deepEqual([8000, 4100, 3200].map(findOverloads), [[["refuses", 3000, 4000]], [["refuses", 3000, 4000]], [["refuses", 3000, 3200]]]);
+});
+
 test("a report without a mode takes it from the spec", () => {
   const { mode, knowsKeys } = listSamples(makeScene([system(100, "a"), spread(500, {})], 2000)).at(-1);
   assert.deepEqual([mode, knowsKeys], ["act", false]);

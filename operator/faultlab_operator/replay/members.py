@@ -9,7 +9,7 @@ from faultlab.contract.facts import facts_of, with_facts
 from faultlab.contract.facts.common import Campaign, Machine, ReplicaState
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView, RunEvent
-from faultlab.contract.web_ui import Holds, LogEnds, Spread, System, Tick
+from faultlab.contract.web_ui import LogEnds, Spread, System, Tick
 from faultlab_operator.core import Key
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.replay.outages import Outage
@@ -54,15 +54,20 @@ class MemberTracker:
         }
         self._drawings = {name: get_drawing(_rebuild_manifest(record, name)) for name in record.members}
 
-    def iter_changes(self, events: Sequence[RunEvent]) -> Iterator[System | Tick | Holds | Spread]:
-        """Yields the replay's documents for these events, in order of time.
+    def iter_changes(self, events: Sequence[RunEvent]) -> Iterator[System | Tick | Spread]:
+        """Yields the replay's documents for these events, each kind in order of time.
 
         They are a `System` whenever a member's state changes, a `Tick` for each checkpoint of a member's log,
-        and the documents that the system itself derives from an event.
+        and the documents that the system itself derives from them.
         """
         reported = [
             event for event in events if event.source == "member" and event.subject in self._system_by_member
         ]
+        for name, system_id in self._ids.items():
+            if system := SYSTEMS.get(system_id.partition("/")[0]):
+                own = [event for event in reported if self._system_by_member[event.subject or ""] == name]
+                views = system.display.replay_views(system_id, own)
+                yield from (view for view in views if view.at_ms >= self._began_ms)
         systems_with_leader = {
             self._system_by_member[event.subject or ""] for event in reported if is_election(event)
         }
@@ -100,16 +105,11 @@ class MemberTracker:
 
     def _apply(
         self, member: str, event: RunEvent, at_ms: int, has_leader_role: bool
-    ) -> Iterator[System | Tick | Holds | Spread]:
+    ) -> Iterator[System | Tick]:
         """Updates a member's view with an event that it reported, and yields the resulting documents."""
         name = self._system_by_member[member]
         system_id = self._ids[name]
         system = SYSTEMS.get(system_id.partition("/")[0])
-        if (
-            system is not None
-            and (system_view := system.display.replay_view(system_id, at_ms, event)) is not None
-        ):
-            yield system_view
         if event.weight == "checkpoint":
             if (ends := _extract_log_ends(event)) is not None:
                 yield Tick(at_ms, logs={system_id: {member: ends}})

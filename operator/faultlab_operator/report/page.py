@@ -46,6 +46,7 @@ from faultlab_operator.report.templating import REPORT_PACKAGE, render
 from faultlab_operator.report.time_axis import Band, Mark, TimeAxis, compute_left_margin
 from faultlab_operator.report.traffic import build_traffic_tables
 from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.systems import SYSTEMS
 
 POLICY: Final = (
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'"
@@ -208,7 +209,7 @@ def _build_replay(
 
 
 def build_time_axis(run: RecordedRun, buckets: Buckets) -> TimeAxis:
-    """Returns the time axis that all of the run's charts share, with its faults, phases and elections."""
+    """Returns the time axis that all of the run's charts share, with its faults, phases and marks."""
     start, end = buckets.start_s, max(buckets.end_s, buckets.start_s + 1)
     bands: list[Band] = []
     marks: list[Mark] = []
@@ -226,6 +227,13 @@ def build_time_axis(run: RecordedRun, buckets: Buckets) -> TimeAxis:
             for event in run.events
             if is_election(event) and event.time_ns is not None and event.time_ns >= start * NS_PER_S
         ]
+        for kind in sorted(SYSTEMS.keys() & record.kinds.values()):
+            labels = SYSTEMS[kind].display.chart_marks
+            marks += [
+                Mark(event.time_ns / NS_PER_S, labels[event.type])
+                for event in run.events
+                if event.type in labels and event.time_ns is not None
+            ]
     left = compute_left_margin(_list_all_members(run) if record.has_roles else ())
     zero = TimeAxis.zero
     if run.operations:

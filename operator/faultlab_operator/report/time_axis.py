@@ -39,7 +39,7 @@ class Band:
 
 @dataclass(frozen=True)
 class Mark:
-    """The time of an election, or the start of a phase."""
+    """The time of an election or a mitigation, or the start of a phase."""
 
     at_s: float
     label: str

@@ -9,9 +9,10 @@ from faultlab.contract.run import RUN_FORMAT, RunEvent
 from faultlab.contract.run_files import RUN_FILE
 from faultlab_operator.runs.decoding import decode_stored, read_numbered
 from faultlab_operator.runs.errors import RecordError
-from faultlab_operator.runs.record import EVENTS_FILE, REPORT_FILE, RunRecord
+from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, REPORT_FILE, RunRecord
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.runs.upgrade.events import add_capacities, upgrade_event
+from faultlab_operator.runs.upgrade.load_intervals import add_intervals
 from faultlab_operator.runs.upgrade.record import upgrade_record
 
 
@@ -56,7 +57,9 @@ def read_run_events(directory: Path) -> list[RunEvent]:
         except msgspec.DecodeError as error:
             if number < len(lines):
                 raise RecordError(f"{path}, line {number}: not a run event: {error}") from error
-    return add_capacities(events, lambda: read_record(directory))
+    events = add_capacities(events, lambda: read_record(directory))
+    add_intervals(events, directory / HISTORY_FILE)
+    return events
 
 
 def decode_event(line: bytes) -> RunEvent:

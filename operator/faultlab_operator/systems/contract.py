@@ -282,8 +282,10 @@ class Display(NamedTuple):
         [str, int, Mapping[str, MemberView], Mapping[str, Any]], tuple[Holds | Spread, ...]
     ] = lambda *_: ()
     """Builds extra views for the web UI from the system's id, the time, its members and its status. Pure."""
-    replay_view: Callable[[str, int, RunEvent], Holds | Spread | None] = lambda *_: None
-    """Builds the same views for a past run, from a member's event."""
+    replay_views: Callable[[str, Sequence[RunEvent]], Iterable[Spread]] = lambda *_: ()
+    """Builds the same views for a past run, from the system's id and its members' events."""
+    chart_marks: Mapping[str, str] = {}
+    """The label of each type of event that a report's charts mark, besides elections."""
     leader_title: str = "leader"
     """The title of the member that reports `LeaderElected`, if it does not lead the whole system."""
     glossary: Sequence[tuple[str, str, str]] = ()

@@ -203,6 +203,7 @@ export interface Spread extends Timestamped {
   maxToMean?: number;
   mitigator?: string;
   mitigations?: { what: string; undone: string; notBeforeMs?: number }[];
+  lagMs?: number;
 }
 
 export interface Hold {

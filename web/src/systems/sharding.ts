@@ -7,7 +7,7 @@ import { createPlacement, recordPlacement, buildRingPanel } from "./hash-ring.ts
 import type { Placement } from "./hash-ring.ts";
 import type { Picture, Scene } from "./picture.ts";
 import { drawLoadChart } from "./sharding/chart.ts";
-import { describeOverload, getSample, MIN_STEP_MS } from "./sharding/model.ts";
+import { describeOverload, getCurrentSample, MIN_STEP_MS } from "./sharding/model.ts";
 import type { Settings } from "./sharding/model.ts";
 
 const MOVE_VERBS: Record<string, string> = { move: "moves to", split: "splits into", merge: "merges into" };
@@ -58,11 +58,12 @@ export const sharding: Picture<Placement> = {
   memory: { create: createPlacement, record: recordPlacement },
   membersTitle: "The nodes, their links and their shards",
 
-  getAlarms({ state, system, members, atMs }, defaults) {
+  getAlarms(scene, defaults) {
+    const { system, members } = scene;
     // The store's own message quotes the node that is cut off, to which most shards seem leaderless.
     const unready = system.leader && system.message ? members.filter((member) => !member.ready).map((member) => member.name) : [];
     const readiness = unready.length ? [`${unready.join(", ")} ${unready.length > 1 ? "are" : "is"} not ready`] : [];
-    return [...describeOverload(getSample(state, system.id, atMs)), ...readiness, ...defaults.map((sentence) => `${sentence} the directory`)];
+    return [...describeOverload(getCurrentSample(scene)), ...readiness, ...defaults.map((sentence) => `${sentence} the directory`)];
   },
 
   getOverview(scene) {

@@ -19,7 +19,7 @@ from faultlab_operator.systems.sharding.settings import (
     list_node_addresses,
     list_node_names,
 )
-from faultlab_operator.systems.sharding.view import DRAWING, build_live_views, build_replay_view
+from faultlab_operator.systems.sharding.view import DRAWING, build_live_views, iter_replay_views
 
 if TYPE_CHECKING:
     from faultlab_operator.services import Services
@@ -100,7 +100,8 @@ SYSTEM: Final = System(
     display=Display(
         report_section=build_report_section,
         live_views=build_live_views,
-        replay_view=build_replay_view,
+        replay_views=iter_replay_views,
+        chart_marks={"CureApplied": "mitigator acts", "CureEnded": "mitigation undone"},
         leader_title="directory leader",
         drawing=DRAWING,
     ),

@@ -4,11 +4,9 @@ The input is the directory leader's events: `LoadSeen` once a second, and its de
 """
 
 import re
-from bisect import bisect_right
-from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from statistics import fmean
-from typing import Final, NamedTuple
+from typing import Final
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.sharding import LoadSample, Notice
@@ -19,6 +17,7 @@ from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
+from faultlab_operator.systems.sharding.load_series import LoadDistribution, LoadSeries
 
 WINDOW_S: Final = 5
 """The window that is compared before and after; a single second is too noisy."""
@@ -38,28 +37,6 @@ ABOUT: Final = (
 )
 
 
-class TimedSnapshot(NamedTuple):
-    """The load during the second before `at_ns`, a time on the history's clock."""
-
-    at_ns: int
-    load: LoadSample
-
-
-class LoadDistribution(NamedTuple):
-    """The load over a few seconds, in operations a second."""
-
-    nodes: Mapping[str, float]
-    shards: Mapping[str, float]
-    led: Mapping[str, int]
-    """The number of shards that each node led at the end of the samples."""
-
-    @property
-    def max_to_mean(self) -> float | None:
-        """The busiest node's load divided by the mean; None if there was no load."""
-        total = sum(self.nodes.values())
-        return max(self.nodes.values()) * len(self.nodes) / total if total else None
-
-
 def find_end_ns(run: SystemRun) -> int | None:
     """Returns when the load or the chosen phase ended; None if only a write could tell, and there is none."""
     return run.ending.at_ns or compute_totals(run.operations).last_write_ns
@@ -74,46 +51,49 @@ def trim_to_load(run: SystemRun) -> SystemRun:
     return run._replace(events=[event for event in run.events if (event.time_ns or 0) <= until_ns])
 
 
-def collect_snapshots(run: SystemRun) -> list[TimedSnapshot]:
-    """Returns the load snapshots taken while the load ran, excluding the final reads."""
+def build_series(events: Sequence[RunEvent]) -> LoadSeries:
+    """Returns the load over time, on the history's clock."""
+    samples = with_facts(events, LoadSample)
+    return LoadSeries((event.time_ns, sample) for event, sample in samples if event.time_ns is not None)
+
+
+def find_load_window(run: SystemRun) -> tuple[int, int]:
+    """Returns when the load began and ended, without the final reads. Both are 0 without operations."""
     if not run.operations:
-        return []
+        return 0, 0
     # A load in phases may begin with reads alone.
     first = run.operations[0].start if run.ending.at_ns else compute_totals(run.operations).first_write_ns
     last = find_end_ns(run)
     if first is None or last is None:
-        first, last = run.operations[0].start, run.operations[-1].start
-    return [
-        TimedSnapshot(event.time_ns, load)
-        for event, load in with_facts(run.events, LoadSample)
-        if event.time_ns is not None and first + NS_PER_S <= event.time_ns <= last + NS_PER_S // 10
-    ]
+        return run.operations[0].start, run.operations[-1].start
+    return first, last
 
 
-def average_load(
-    snapshots: Sequence[TimedSnapshot], until_ns: int | None = None, seconds: int = WINDOW_S
-) -> LoadDistribution | None:
-    """Averages the last `seconds` snapshots up to `until_ns`, or up to the end; None if there are none."""
-    before = [snapshot.load for snapshot in snapshots if until_ns is None or snapshot.at_ns <= until_ns][
-        -seconds:
-    ]
-    if not before:
+def measure_ending(run: SystemRun) -> LoadDistribution | None:
+    """Returns the load in its last `WINDOW_S` seconds; None if no node reported any of them."""
+    first_ns, last_ns = find_load_window(run)
+    series = build_series(run.events)
+    load = series.measure(max(first_ns, last_ns - WINDOW_S * NS_PER_S), last_ns)
+    if load is None:
         return None
-    latest = before[-1]
-    led = Counter(latest.led.values())
-    return LoadDistribution(
-        nodes=_average_by_name([load.nodes for load in before], latest.nodes),
-        shards=_average_by_name([load.shards for load in before], latest.shards),
-        led={name: led[name] for name in latest.nodes},
+    # A node that has left meanwhile would lower the mean.
+    remaining = series.get_sample(last_ns - NS_PER_S).nodes
+    return load._replace(nodes={node: rate for node, rate in load.nodes.items() if node in remaining})
+
+
+def measure_beginning(run: SystemRun) -> LoadDistribution | None:
+    """Returns the load in the second before the first mitigation or move, or else in its first seconds."""
+    first_ns, last_ns = find_load_window(run)
+    series = build_series(run.events)
+    acted_ns = next(
+        (event.time_ns for event in run.events if event.type in ("CureApplied", "MoveBegun")), None
     )
-
-
-def _average_by_name(loads: Sequence[Mapping[str, float]], names: Iterable[str]) -> dict[str, float]:
-    """Returns each name's mean load over the samples, where a missing value counts as 0."""
-    means: dict[str, float] = {}
-    for name in names:
-        means[name] = sum(load.get(name, 0.0) for load in loads) / len(loads)
-    return means
+    if acted_ns is not None and first_ns < acted_ns <= last_ns:
+        # The interval in which the mitigator acted is partly after it.
+        end_ns = acted_ns - NS_PER_S // 2
+        if before := series.measure(max(first_ns, end_ns - NS_PER_S), end_ns):
+            return before
+    return series.measure(first_ns, min(last_ns, first_ns + WINDOW_S * NS_PER_S))
 
 
 def measure_balance(run: SystemRun) -> Measurement:
@@ -121,7 +101,7 @@ def measure_balance(run: SystemRun) -> Measurement:
 
     The value is None if no node reported any load.
     """
-    last = average_load(collect_snapshots(run))
+    last = measure_ending(run)
     value = None if last is None else last.max_to_mean
     if last is None or value is None:
         return Measurement(None, "no node reported any load")
@@ -135,70 +115,37 @@ def measure_balance(run: SystemRun) -> Measurement:
     return Measurement(value, explanation, Damage(value, "count", clause))
 
 
-def find_first_mitigation_ns(events: Sequence[RunEvent]) -> int | None:
-    """Returns when the first mitigation was applied or the first move began; None if neither happened."""
-    return next((event.time_ns for event in events if event.type in ("CureApplied", "MoveBegun")), None)
-
-
 def build_heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     """Builds the heat map from the nodes' events; None if no node reported any load."""
-    samples = [
-        (event.time_ns, load)
-        for event, load in with_facts(events, LoadSample)
-        if event.time_ns is not None and event.time_ns > 0
-    ]
-    if not samples:
+    series = build_series(events)
+    if not series.samples:
         return None
-    samples.sort(key=lambda sample: sample[0])
-    # Snapshots come a little early or late, so each should lie in the middle of its column.
-    first_ns = samples[0][0] - NS_PER_S // 2
-    seconds = (samples[-1][0] - first_ns) // NS_PER_S + 1
-    column_ns = -(-seconds // MAX_COLUMNS) * NS_PER_S
-    ends = range(first_ns + column_ns, samples[-1][0] + column_ns, column_ns)
-    columns = [_select_column_samples(samples, end_ns - column_ns, end_ns) for end_ns in ends]
-    nodes = _build_rows(NODES, columns, lambda snapshot: snapshot.nodes)
-    shards = _build_rows("shards", columns, lambda snapshot: snapshot.shards)
+    seconds = series.samples[-1][0] // NS_PER_S
+    column_s = max(1, -(-seconds // MAX_COLUMNS))
+    column_ns = column_s * NS_PER_S
+    columns = [series.measure(start, start + column_ns) for start in range(0, seconds * NS_PER_S, column_ns)]
+    nodes = _build_rows(NODES, [column.nodes if column else {} for column in columns])
+    shards = _build_rows("shards", [column.shards if column else {} for column in columns])
+    if not nodes:
+        return None
     rows = (*nodes, *_keep_hottest(shards))
     return HeatMap(
         title="Load of nodes and shards",
         about=ABOUT,
         unit="operations/s",
-        start_ns=first_ns - NS_PER_S // 2,  # A snapshot covers the second before it.
+        start_ns=0,
         column_ns=column_ns,
         rows=rows,
         marks=_build_marks(events, {row.name for row in rows}),
     )
 
 
-def _select_column_samples(
-    samples: Sequence[tuple[int, LoadSample]], after_ns: int, until_ns: int
-) -> list[LoadSample]:
-    """Returns the samples that fall into one column. An empty column takes the next sample, unless that is
-    late."""
-    begin = bisect_right(samples, after_ns, key=lambda sample: sample[0])
-    end = bisect_right(samples, until_ns, key=lambda sample: sample[0])
-    if begin == end and end < len(samples) and samples[end][0] <= until_ns + NS_PER_S // 2:
-        end += 1
-    return [snapshot for _, snapshot in samples[begin:end]]
-
-
-def _build_rows(
-    group: str,
-    columns: Sequence[Sequence[LoadSample]],
-    get_loads: Callable[[LoadSample], Mapping[str, float]],
-) -> list[HeatRow]:
-    """Returns a row for each name that was ever reported. `get_loads` picks a snapshot's nodes or shards."""
-    loads_by_column = [list(map(get_loads, column)) for column in columns]
-    names: set[str] = set()
-    for column_loads in loads_by_column:
-        names.update(*column_loads)
+def _build_rows(group: str, columns: Sequence[Mapping[str, float]]) -> list[HeatRow]:
+    """Returns a row for each name that any column has."""
     rows: list[HeatRow] = []
-    for name in sorted(names, key=_natural_sort_key):
-        values: list[float | None] = []
-        for column_loads in loads_by_column:
-            reported = [loads[name] for loads in column_loads if name in loads]
-            values.append(_average(reported))
-        rows.append(HeatRow(name, group, tuple(values)))
+    for name in sorted(set[str]().union(*columns), key=_natural_sort_key):
+        values = tuple(round(column[name]) if name in column else None for column in columns)
+        rows.append(HeatRow(name, group, values))
     return rows
 
 

@@ -3,6 +3,7 @@
 The run's story gets sentences on failovers, decisions about hot spots, and moves.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
@@ -21,15 +22,13 @@ from faultlab_operator.systems.sharding.failover import (
     summarize_failovers,
 )
 from faultlab_operator.systems.sharding.heat import (
-    WINDOW_S,
-    LoadDistribution,
-    average_load,
     build_heat_map,
-    collect_snapshots,
-    find_first_mitigation_ns,
     format_notice,
+    measure_beginning,
+    measure_ending,
     trim_to_load,
 )
+from faultlab_operator.systems.sharding.load_series import LoadDistribution
 from faultlab_operator.systems.sharding.moved_keys import compute_key_movement
 
 MAX_SHOWN_SHARDS: Final = 12
@@ -60,12 +59,9 @@ def _build_load_section(run: SystemRun) -> ReportSection:
     "Before" is when the first mitigation began, or else the load's first seconds.
     """
     narrative = build_story(run)
-    run = trim_to_load(run)
-    samples = collect_snapshots(run)
-    heat = build_heat_map(run.events)
-    mitigated_ns = find_first_mitigation_ns(run.events)
-    begin = average_load(samples, mitigated_ns, seconds=1) if mitigated_ns is not None else None
-    before, after = begin or average_load(samples[:WINDOW_S]), average_load(samples)
+    heat = build_heat_map(trim_to_load(run).events)
+    before = measure_beginning(run)
+    after = measure_ending(run)
     narrative = narrative._replace(heat_maps=() if heat is None else (heat,))
     if before is None or after is None or before.max_to_mean is None or after.max_to_mean is None:
         return narrative
@@ -96,12 +92,13 @@ def _build_tables(before: LoadDistribution, after: LoadDistribution) -> Iterator
         (
             name,
             *_format_before_after(before.nodes, after.nodes, name),
-            *_format_before_after(before.led, after.led, name),
+            *_format_before_after(before.refused, after.refused, name),
+            *_format_before_after(_count_led(before), _count_led(after), name),
         )
         for name in sorted({*before.nodes, *after.nodes}, key=_numeric_sort_key)
     ]
-    busiest = ("max/mean", *(f"{ratio:.2f}" for ratio in ratios), "", "")
-    heads = ("node", "operations/s before", "after", "leads before", "after")
+    busiest = ("max/mean", *(f"{ratio:.2f}" for ratio in ratios), "", "", "", "")
+    heads = ("node", "operations/s before", "after", "refused/s before", "after", "leads before", "after")
     yield TableRecord("Nodes before and after", heads, (*nodes, busiest))
     heat = {
         name: max(before.shards.get(name, 0.0), after.shards.get(name, 0.0))
@@ -118,6 +115,11 @@ def _build_tables(before: LoadDistribution, after: LoadDistribution) -> Iterator
         else "Shards before and after"
     )
     yield TableRecord(title, ("shard", "operations/s before", "after"), tuple(shards))
+
+
+def _count_led(load: LoadDistribution) -> dict[str, int]:
+    """Returns the number of shards that each node led."""
+    return dict.fromkeys(load.nodes, 0) | Counter(load.led.values())
 
 
 def _numeric_sort_key(name: str) -> tuple[int, str]:

@@ -1,15 +1,22 @@
 """A store's load distribution, for the web UI. Pure."""
 
 from collections import Counter
-from collections.abc import Mapping
 from typing import Any, Final
+from collections.abc import Iterator, Mapping, Sequence
 
-from faultlab.contract.facts import facts_of
+from faultlab.contract.facts import with_facts
 from faultlab.contract.run import MemberView, RunEvent, find_leader
 from faultlab.contract.sharding import LoadSample, ShardsStatus
 from faultlab.contract.web_ui import HotKey, Mitigation, Move, NodeLoad, ShardLoad, Spread
 from faultlab.contract.web_ui.drawing import Drawing, Key, Titles
-from faultlab_operator.common.times import parse_time
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_time, parse_wall_ns
+from faultlab_operator.systems.sharding.load_series import LoadSeries
+
+STEP_NS: Final = NS_PER_S // 2
+"""The time between two views of a replay, which is that between two reports of a node."""
+LIVE_LAG_MS: Final = 1250
+"""A status has the rates of the second before each node's report, which is a quarter of a second old on
+average."""
 
 DRAWING: Final = Drawing(
     picture="sharding",
@@ -81,7 +88,8 @@ def build_live_views(
     )
     hot = tuple(HotKey(hot_key.key, hot_key.share) for hot_key in status.hot_keys)
     rules = tuple(map(_build_mitigation, store_status.get("rulesInForce") or ()))
-    return (Spread(at_ms, system, nodes, shards, moves, hot, status.max_to_mean, status.mitigator, rules),)
+    ratio = status.max_to_mean
+    return (Spread(at_ms, system, nodes, shards, moves, hot, ratio, status.mitigator, rules, LIVE_LAG_MS),)
 
 
 def _build_mitigation(rule: Mapping[str, Any]) -> Mitigation:
@@ -90,22 +98,29 @@ def _build_mitigation(rule: Mapping[str, Any]) -> Mitigation:
     return Mitigation(rule["what"], rule["undone"], not_before_ms)
 
 
-def build_replay_view(system: str, at_ms: int, event: RunEvent) -> Spread | None:
-    """Reads the load distribution from a `LoadSeen` event, which comes once a second; None for any other."""
-    snapshot = facts_of(event, LoadSample)
-    if snapshot is None:
-        return None
-    led = Counter(snapshot.led.values())
-    return Spread(
-        at_ms,
-        system,
-        tuple(
-            NodeLoad(name, rate, snapshot.refused.get(name, 0.0), snapshot.capacities.get(name), led[name])
-            for name, rate in snapshot.nodes.items()
-        ),
-        tuple(
-            ShardLoad(name, snapshot.led.get(name), per_second=rate) for name, rate in snapshot.shards.items()
-        ),
-        hot_keys=tuple(HotKey(key, share) for key, share in snapshot.hot_keys.items()),
-        mitigator=snapshot.mitigator,
-    )
+def iter_replay_views(system: str, events: Sequence[RunEvent]) -> Iterator[Spread]:
+    """Yields the load distribution for each step of a past run, from its `LoadSeen` events."""
+    samples = with_facts(events, LoadSample)
+    series = LoadSeries((parse_wall_ns(event.wall_time), sample) for event, sample in samples)
+    if not series.samples:
+        return
+    first_ns = (series.samples[0][0] - NS_PER_S) // STEP_NS * STEP_NS
+    for start_ns in range(first_ns, series.samples[-1][0] + STEP_NS, STEP_NS):
+        at_ms = start_ns // NS_PER_MS
+        sample = series.get_sample(start_ns)
+        # The interval in the step's middle: a mean of two would blur when an overload began and ended.
+        middle_ns = start_ns + STEP_NS // 2
+        load = series.measure(middle_ns, middle_ns + 1)
+        if load is None:
+            yield Spread(at_ms, system, mitigator=sample.mitigator)
+            continue
+        led = Counter(load.led.values())
+        nodes = tuple(
+            NodeLoad(name, rate, load.refused[name], sample.capacities.get(name), led[name])
+            for name, rate in load.nodes.items()
+        )
+        shards = tuple(ShardLoad(name, load.led.get(name), (), rate) for name, rate in load.shards.items())
+        # The keys' shares are means over three seconds, so a later sample is centred on this step.
+        shares = series.get_sample(middle_ns + NS_PER_S).hot_keys if any(load.nodes.values()) else {}
+        hot_keys = tuple(HotKey(key, share) for key, share in shares.items())
+        yield Spread(at_ms, system, nodes, shards, hot_keys=hot_keys, mitigator=sample.mitigator)

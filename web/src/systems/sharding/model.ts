@@ -1,6 +1,6 @@
 /** A sharded store's load over time, and what its mitigator did. Pure. */
 
-import type { Mark, NodeLoad } from "../../model/contract.ts";
+import type { Change, Mark, NodeLoad } from "../../model/contract.ts";
 import { formatNumber } from "../../model/format.ts";
 import { applyChange } from "../../model/state.ts";
 import type { State } from "../../model/state.ts";
@@ -27,6 +27,7 @@ export interface Sample {
 
 /** Nodes report their load twice a second. */
 export const MIN_STEP_MS = 500;
+const MAX_LAG_MS = 2000;
 const MAX_SAMPLES = 240;
 /** A key with this share of all operations is hot. In an even load over a handful of keys, none gets that much. */
 const MIN_HOT_SHARE = 0.25;
@@ -37,7 +38,7 @@ const ACTION_LABELS: Record<string, string> = {
 };
 
 /** Returns the store's load in `state`. Until a report names the mitigator's mode, that comes from the spec. */
-export function getSample(state: State, id: string, atMs: number): Sample {
+function getSample(state: State, id: string, atMs: number): Sample {
   const [system, spread] = [state.systems.get(id), state.spreads.get(id)];
   const { mitigator }: Settings = system?.drawing?.settings ?? {};
   // Only the directory's leader reports the load, so without one the last report is out of date.
@@ -47,8 +48,18 @@ export function getSample(state: State, id: string, atMs: number): Sample {
   return { atMs, nodes: new Map(nodes), hotKey, knowsKeys: !!(current?.mitigator ?? current?.hotKeys), mode: spread?.mitigator ?? mitigator?.mode };
 }
 
+/** Returns the time from which a change holds. A live report's rates belong to the second in which they were measured. */
+const getEffectiveMs = (change: Change): number => change.atMs - (change.type === "spread" ? change.lagMs ?? 0 : 0);
+
+/** Returns the load at the playback position, from the report that came after it, if that has arrived. */
+export function getCurrentSample({ history, state, system: { id }, atMs }: Scene<unknown>): Sample {
+  const later = [...history.getChangesBetween(atMs, atMs + MAX_LAG_MS)].filter((change) => change.type === "spread" && getEffectiveMs(change) <= atMs);
+  return getSample(later.reduce(applyChange, state), id, atMs);
+}
+
 /** Samples the load at even steps from the start of the visible range, and last at the playback position. */
-export function listSamples({ history, range, state, system: { id }, atMs }: Scene<unknown>): Sample[] {
+export function listSamples(scene: Scene<unknown>): Sample[] {
+  const { history, range, system: { id }, atMs } = scene;
   const stepMs = MIN_STEP_MS * Math.ceil((range.toMs - range.fromMs) / MIN_STEP_MS / MAX_SAMPLES);
   const endMs = Math.min(atMs, range.toMs);
   const samples: Sample[] = [];
@@ -57,13 +68,13 @@ export function listSamples({ history, range, state, system: { id }, atMs }: Sce
   const sampleUntil = (untilMs: number): void => {
     for (; nextMs < untilMs; nextMs += stepMs) samples.push(getSample(past, id, nextMs));
   };
-  for (const change of history.getChangesBetween(range.fromMs, endMs)) {
-    if (change.type !== "lab" && !("id" in change && change.id === id)) continue;
-    sampleUntil(change.atMs);
+  for (const change of history.getChangesBetween(range.fromMs, endMs + MAX_LAG_MS)) {
+    if (getEffectiveMs(change) > endMs || (change.type !== "lab" && !("id" in change && change.id === id))) continue;
+    sampleUntil(getEffectiveMs(change));
     past = applyChange(past, change);
   }
   sampleUntil(endMs);
-  return [...samples, getSample(endMs < atMs ? past : state, id, endMs)];
+  return [...samples, endMs < atMs ? getSample(past, id, endMs) : getCurrentSample(scene)];
 }
 
 /** Groups consecutive samples that have the same key, and drops those without one. A stretch lasts until the next begins. */

@@ -29,8 +29,25 @@ class Handover(Facts, frozen=True):
     """The start and end of each range, in hex; an end of None is unbounded."""
 
 
+class LoadInterval(msgspec.Struct, frozen=True, array_like=True):
+    """One node's load between two of its reports, about half a second, in operations a second."""
+
+    node: str
+    seconds: float
+    served: float
+    refused: float
+    shards: dict[str, float]
+    """What it served of each shard; a shard without load is left out."""
+    age_s: float = 0.0
+    """How long before the event the interval ended."""
+
+
 class LoadSample(Facts, frozen=True):
-    """One second's load, in operations a second."""
+    """The load in operations a second, reported once a second.
+
+    The rates are those on which the mitigator decides: means over the last three seconds. Only `intervals`
+    says what happened when.
+    """
 
     EVENTS = ("LoadSeen",)
     nodes: dict[str, float]
@@ -45,6 +62,8 @@ class LoadSample(Facts, frozen=True):
     """The share of all operations, 0 to 1, of each key that gets at least a tenth of them."""
     mitigator: str | None = None
     """The mitigator's mode; None if not measured."""
+    intervals: tuple[LoadInterval, ...] | None = None
+    """What the nodes have reported since the previous sample; None if not measured."""
 
 
 class Notice(Facts, frozen=True, kw_only=True):

@@ -340,6 +340,8 @@ class Spread(Document, frozen=True, tag="spread", tag_field="type"):
     """The mitigator's mode: `off`, `observe` or `act`. None if not measured."""
     mitigations: tuple[Mitigation, ...] | None = None
     """None in a replay."""
+    lag_ms: int = 0
+    """The nodes' rates are those of an interval that began so long before `at_ms`."""
 
 
 class Hold(Document, frozen=True):

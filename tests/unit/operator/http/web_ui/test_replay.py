@@ -6,8 +6,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from faultlab.contract.facts.sharding import LoadInterval, LoadSample
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord, RunEvent
-from faultlab.contract.sharding import LoadSample
 from faultlab.contract.web_ui import (
     Change,
     Edge,
@@ -228,25 +228,30 @@ def test_members_that_tell_nothing_were_there_when_the_load_began(directory: Pat
     assert since[0] == 2000
 
 
-def test_the_load_of_a_store_in_shards_is_as_it_reported_it() -> None:
+def test_the_load_of_a_store_in_shards_is_drawn_when_its_nodes_measured_it() -> None:
+    def replay(sample: LoadSample) -> list[Spread]:
+        load_seen = member(1, 5, "n-0", "LoadSeen", facts=sample.as_json(), weight="checkpoint")
+        return list(SYSTEMS["ShardedStore"].display.replay_views("id", [load_seen]))
+
     sample = LoadSample({"n-0": 30.0, "n-1": 0.0}, {"shard 1": 30.0}, {"shard 1": "n-0"})
-    load_seen = member(1, 1, "n-0", "LoadSeen", facts=sample.as_json(), weight="checkpoint")
-    spread = SYSTEMS["ShardedStore"].display.replay_view("id", 5, load_seen)
-    assert isinstance(spread, Spread)
+    spread = replay(sample)[0]
     assert [(node.name, node.per_second, node.leads) for node in spread.nodes] == [
         ("n-0", 30, 1), ("n-1", 0, 0),
     ]  # fmt: skip
     assert [(shard.name, shard.leader) for shard in spread.shards] == [("shard 1", "n-0")]
     assert (spread.nodes[0].capacity, spread.mitigator) == (None, None), "as earlier releases recorded it"
 
+    intervals = (LoadInterval("n-0", 0.5, 40.0, 12.0, {}, age_s=0.5), LoadInterval("n-0", 0.5, 9.0, 0.0, {}))
     sample = msgspec.structs.replace(
-        sample, refused={"n-0": 12.0}, capacities={"n-0": 30.0}, hot_keys={"star": 0.8}, mitigator="act"
+        sample, capacities={"n-0": 40.0}, hot_keys={"star": 0.8}, mitigator="act", intervals=intervals
     )
-    load_seen = member(2, 2, "n-0", "LoadSeen", facts=sample.as_json(), weight="checkpoint")
-    spread = SYSTEMS["ShardedStore"].display.replay_view("id", 6, load_seen)
-    assert isinstance(spread, Spread)
-    assert [(node.refused_per_second, node.capacity) for node in spread.nodes] == [(12, 30), (0, None)]
-    assert ([(hot.key, hot.share) for hot in spread.hot_keys], spread.mitigator) == ([("star", 0.8)], "act")
+    hot, cool, unknown = replay(sample)
+    assert (hot.at_ms, cool.at_ms, unknown.at_ms) == (spread.at_ms, spread.at_ms + 500, spread.at_ms + 1000)
+    assert [(node.per_second, node.refused_per_second, node.capacity) for node in hot.nodes + cool.nodes] == [
+        (40, 12, 40), (9, 0, 40),
+    ]  # fmt: skip
+    assert ([(key.key, key.share) for key in hot.hot_keys], hot.mitigator) == ([("star", 0.8)], "act")
+    assert not unknown.nodes
 
 
 def test_a_directory_without_a_run_is_refused(tmp_path: Path) -> None:

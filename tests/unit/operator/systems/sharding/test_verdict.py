@@ -275,8 +275,8 @@ def test_a_run_reports_how_the_load_lay_before_and_after_and_what_was_done() -> 
         )
     )
     nodes, shards = section.tables
-    assert nodes.rows[0] == ("demo-0", "900", "330", "1", "1")
-    assert nodes.rows[-1] == ("max/mean", "3.00", "1.10", "", "")
+    assert nodes.rows[0] == ("demo-0", "900", "330", "0", "0", "1", "1")
+    assert nodes.rows[-1] == ("max/mean", "3.00", "1.10", "", "", "", "")
     assert shards.rows[0] == ("shard 1", "900", "330")
     assert len(section.heat_maps) == 1
     assert section.headline == (

@@ -1,9 +1,12 @@
 """The load samples of all nodes, collected by the directory's leader."""
 
-from collections import defaultdict
+from collections import defaultdict, deque
+from itertools import chain
+from statistics import fmean
 
 import msgspec
 
+from faultlab.contract.facts.sharding import LoadInterval
 from faultlab.contract.sharding import KeyLoad, LoadSample
 
 from ..mitigator.contract import NodeSample, ShardSample
@@ -11,6 +14,8 @@ from ..placement.shard_map import ShardId
 
 STALE_S = 2.0
 """A node that has sent no sample for this long counts as serving nothing."""
+MAX_INTERVALS = 8
+"""How many of each node's latest intervals are kept."""
 
 _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(NodeSample)
@@ -27,14 +32,32 @@ def decode_sample(data: bytes) -> NodeSample:
 
 
 class LoadSamples:
-    """The latest sample of each node."""
+    """The latest sample of each node, and its latest intervals."""
 
     def __init__(self) -> None:
         self._samples: dict[str, tuple[float, NodeSample]] = {}
+        self._intervals: dict[str, deque[tuple[float, LoadInterval]]] = {}
 
     def add(self, now_s: float, sample: NodeSample) -> None:
         """Stores a node's latest sample."""
         self._samples[sample.node] = now_s, sample
+        interval = sample.latest or LoadInterval(sample.node, 0.5, sample.served, sample.refused, {})
+        self._intervals.setdefault(sample.node, deque(maxlen=MAX_INTERVALS)).append((now_s, interval))
+
+    def list_intervals(self, after_s: float, now_s: float) -> tuple[LoadInterval, ...]:
+        """Returns the intervals that have arrived after `after_s`, each with its age."""
+        return tuple(
+            msgspec.structs.replace(interval, age_s=round(now_s - at_s, 3))
+            for at_s, interval in chain.from_iterable(self._intervals.values())
+            if at_s > after_s
+        )
+
+    def get_last_second(self, node: str) -> tuple[float, float]:
+        """Returns the rates that a node with a sample served and refused in its last two intervals."""
+        intervals = [interval for _, interval in self._intervals[node]][-2:]
+        seconds = [interval.seconds for interval in intervals]
+        served = fmean((interval.served for interval in intervals), seconds)
+        return served, fmean((interval.refused for interval in intervals), seconds)
 
     def get_recent(self, now_s: float) -> list[NodeSample]:
         """Returns the samples that are younger than STALE_S."""
@@ -67,8 +90,8 @@ class LoadSamples:
         """Returns each shard's leader, as reported by the nodes."""
         return {shard.shard: node for node, shard in self._list_shard_samples(now_s) if shard.led}
 
-    def to_heat_map_column(self, now_s: float) -> LoadSample:
-        """Returns the current load of nodes and shards, which is one column of the heat map."""
+    def summarize(self, now_s: float) -> LoadSample:
+        """Returns the mean load of nodes and shards, and who leads each shard."""
         return LoadSample(
             nodes={sample.node: round(sample.served, 1) for sample in self.get_recent(now_s)},
             shards={f"shard {shard}": round(rate, 1) for shard, rate in self.get_shard_rates(now_s).items()},

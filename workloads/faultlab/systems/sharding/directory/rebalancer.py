@@ -97,7 +97,8 @@ class Rebalancer:
         self._emitter = emitter
         self._make_mitigator = make_mitigator
         self._mitigator: MitigatorProtocol | None = None
-        self._next_evaluation_s = self._next_load_event_s = 0.0
+        self._next_evaluation_s = 0.0
+        self._loads_emitted_s = -LOAD_EVENT_INTERVAL_S
         self._wall_offset_s = 0.0
         """Converts the mitigator's times to Unix time. It is measured once, so that the status is stable."""
         self.decisions: deque[DecisionStatus] = deque(maxlen=MAX_DECISIONS)
@@ -113,9 +114,9 @@ class Rebalancer:
 
         The directory's leader calls this periodically.
         """
-        if now_s >= self._next_load_event_s:
-            self._next_load_event_s = now_s + LOAD_EVENT_INTERVAL_S
+        if now_s >= self._loads_emitted_s + LOAD_EVENT_INTERVAL_S:
             self._emit_loads(now_s, current)
+            self._loads_emitted_s = now_s
         corrections = list(find_corrections(current))
         if corrections:
             self._correct(current, corrections)
@@ -137,15 +138,16 @@ class Rebalancer:
         return datetime.fromtimestamp(at_s + self._wall_offset_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
     def _emit_loads(self, now_s: float, current: ShardMap) -> None:
-        """Emits LoadSeen with a column of the heat map and the busiest node, unless no load is known."""
+        """Emits LoadSeen with the load and the busiest node, unless no load is known."""
         samples = self._loads.get_recent(now_s)
         hot_keys = self._loads.find_hot_keys(now_s)
         loads = msgspec.structs.replace(
-            self._loads.to_heat_map_column(now_s),
+            self._loads.summarize(now_s),
             refused={sample.node: round(sample.refused, 1) for sample in samples if sample.refused},
             capacities={name: node.capacity for name, node in current.nodes.items() if node.capacity},
             hot_keys={hot.key: round(hot.share, 2) for hot in hot_keys if hot.share >= POPULAR_SHARE},
             mitigator=current.mitigation.mode,
+            intervals=self._loads.list_intervals(self._loads_emitted_s, now_s),
         )
         busiest = max(loads.nodes, key=loads.nodes.__getitem__, default=None)
         if busiest is not None:

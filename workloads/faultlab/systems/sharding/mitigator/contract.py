@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from faultlab.contract.facts.sharding import LoadInterval
 from faultlab.contract.sharding import HotSpotKind, MitigationKind
 
 from ..placement.shard_map import KeyRule, Scattered, ShardId
@@ -63,6 +64,8 @@ class NodeSample(msgspec.Struct, frozen=True, array_like=True):
     """Operations refused for lack of capacity."""
     shards: tuple[ShardSample, ...]
     """The shards that the node leads, and others that it served requests for."""
+    latest: LoadInterval | None = None
+    """The load since its previous sample, for display. None from a node of an older image."""
 
 
 class TransferLeadership(NamedTuple):

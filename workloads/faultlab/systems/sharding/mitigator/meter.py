@@ -15,6 +15,8 @@ from collections.abc import Iterable, Mapping
 from itertools import chain
 from random import Random
 
+from faultlab.contract.facts.sharding import LoadInterval
+
 from ..placement.shard_map import ShardId
 from .contract import KeySample, NodeSample, ShardSample
 from .frontier import Frontier
@@ -186,6 +188,19 @@ class Meter:
                 )
                 for shard, shard_tallies in sorted(tallies.items())
             ),
+            latest=self._summarize_slice(window[-1]),
+        )
+
+    def _summarize_slice(self, time_slice: _Slice) -> LoadInterval:
+        """Returns the load of one slice alone."""
+        seconds = time_slice.ended_s - time_slice.began_s
+        rates = {shard: (tally.reads + tally.writes) / seconds for shard, tally in time_slice.shards.items()}
+        return LoadInterval(
+            self._node,
+            round(seconds, 3),
+            served=round(sum(rates.values()), 1),
+            refused=round(time_slice.refused / seconds, 1),
+            shards={f"shard {shard}": round(rate, 1) for shard, rate in rates.items() if shard},
         )
 
     def _find_hot_keys(self, seconds: float, min_count: float) -> dict[ShardId, tuple[KeySample, ...]]:
