@@ -27,7 +27,7 @@ test("the hot key, the mode and the actions are shown up to the playback positio
   const [during, after] = [makeScene(story, 4200), makeScene(story, 8000)];
   assert.deepEqual(listStretches(during, (sample) => sample.hotKey?.key), [["star", 3000, 4200]]);
   assert.deepEqual(listStretches(after, (sample) => sample.mode), [["off", 1000, 6000], ["act", 6000, 8000]]);
-  assert.deepEqual([during, after].map((scene) => listActions(scene).map(labelAction)), [[], ["mitigator caches the hot key"]]);
+  assert.deepEqual([during, after].map((scene) => listActions(scene).map(labelAction)), [[], ["caches the hot key"]]);
   assert.match(describeOverload(listSamples(during).at(-1))[0], /a refuses 30 .* off/);
   assert.deepEqual(describeOverload(listSamples(after).at(-1)), []);
 });

@@ -26,7 +26,7 @@ function drawSpread(spread: Spread): (HTMLElement | false)[] {
   const rows = nodes.map((node) => {
     const cells = shards.filter((shard) => shard.leader === node.name).map((shard) => {
       const cell = el("li", { title: shard.places || null },
-        shard.name.replace(/^shard /, ""), el("small", {}, ` ${formatNumber(shard.perSecond ?? 0)}/s`));
+        shard.name.replace(/^shard /, ""), el("small", {}, `: ${formatNumber(shard.perSecond ?? 0)}/s`));
       cell.style.setProperty("--heat", `${Math.round(((shard.perSecond ?? 0) / maxRate) * 45)}%`);
       return cell;
     });
@@ -36,7 +36,7 @@ function drawSpread(spread: Spread): (HTMLElement | false)[] {
   });
   const hot = (spread.hotKeys ?? []).slice(0, 3).map((hotKey) => `${hotKey.key} (${Math.round(hotKey.share * 100)} %)`);
   return [
-    el("table", {}, el("caption", {}, "Shards by the node that leads them; the darker, the busier"), el("tbody", {}, ...rows)),
+    el("table", {}, el("caption", {}, "Shards by the node that leads them; the bluer, the busier"), el("tbody", {}, ...rows)),
     spread.maxToMean !== undefined && el("p", {}, `The busiest node carries ${spread.maxToMean.toFixed(1)} times the mean.`),
     hot.length > 0 && el("p", {}, `Hot keys: ${hot.join(", ")}`),
   ];

@@ -2,6 +2,7 @@
 
 import type { Fault } from "../model/contract.ts";
 import { describeFault } from "../model/faults.ts";
+import { humanize } from "../model/format.ts";
 import type { State } from "../model/state.ts";
 import { el, renderIfChanged } from "../ui/dom.ts";
 
@@ -13,7 +14,7 @@ const MAX_ENDED = 3;
 
 interface Entry {
   phase: Phase;
-  text: string;
+  name: string;
   note: string;
 }
 
@@ -42,16 +43,16 @@ export class FollowedFaults {
     for (const fault of faults.values()) {
       const { id, phase = "waiting", message = "" } = fault;
       if (!this.#expected.delete(id) && !this.#entries.has(id) && !(isOpen(phase) && this.concerns(fault))) continue;
-      const text = describeFault(fault, systems.get(fault.system ?? ""));
-      this.#entries.set(id, { phase, text, note: `${id.slice(id.indexOf("/") + 1)}${message && `: ${message}`}` });
+      const effect = phase === "standing" && describeFault(fault, systems.get(fault.system ?? ""));
+      this.#entries.set(id, { phase, name: `${humanize(fault.kind)} ${id.slice(id.indexOf("/") + 1)}`, note: [effect, message].filter(Boolean).join(". ") });
     }
     for (const [id, entry] of this.#entries) {
-      if (!faults.has(id) && entry.phase !== "over" && entry.phase !== "refused") this.#entries.set(id, { ...entry, phase: "deleted", note: id.slice(id.indexOf("/") + 1) });
+      if (!faults.has(id) && entry.phase !== "over" && entry.phase !== "refused") this.#entries.set(id, { ...entry, phase: "deleted", note: "" });
     }
     const ended = [...this.#entries].filter(([, { phase }]) => !isOpen(phase));
     for (const [id] of ended.slice(0, -MAX_ENDED)) this.#entries.delete(id);
     const entries = [...this.#entries.values()];
     renderIfChanged(this.root, JSON.stringify(entries), () =>
-      entries.map(({ phase, text, note }) => el("li", { class: phase }, el("b", {}, `${PHASE_LABELS[phase]}: `), text, el("small", {}, note))));
+      entries.map(({ phase, name, note }) => el("li", { class: phase }, el("b", {}, `${PHASE_LABELS[phase]}: `), name, el("small", {}, note))));
   }
 }

@@ -1,8 +1,8 @@
 """A store's load distribution, for the web UI. Pure."""
 
 from collections import Counter
-from typing import Any, Final
 from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.run import MemberView, RunEvent, find_leader

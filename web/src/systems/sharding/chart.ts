@@ -25,9 +25,10 @@ export function drawLoadChart(scene: Scene<unknown>): HTMLElement[] {
   const samples = listSamples(scene);
   const now = samples.at(-1) as Sample;
   const toPercent = (ms: number): number => Math.max(0, Math.min(100, (100 * (ms - fromMs)) / (toMs - fromMs)));
-  const drawBand = (kind: string, beganMs: number, endedMs: number, text = ""): HTMLElement | false => {
+  // A band shows as many parts of its label as fit whole.
+  const drawBand = (kind: string, beganMs: number, endedMs: number, ...label: string[]): HTMLElement | false => {
     if (endedMs <= fromMs || beganMs >= toMs) return false;
-    const band = el("div", { class: `stretch ${kind}`, title: text || null }, text && el("span", {}, text));
+    const band = el("div", { class: `stretch ${kind}`, title: label.join("") }, ...label.map((part) => el("span", {}, part)));
     band.style.left = `${toPercent(beganMs)}%`;
     band.style.width = `${toPercent(endedMs) - toPercent(beganMs)}%`;
     return band;
@@ -63,11 +64,12 @@ export function drawLoadChart(scene: Scene<unknown>): HTMLElement[] {
     const previousMs = Math.max(fromMs, actions[index - 1]?.atMs ?? 0);
     if (mark.atMs <= fromMs || mark.atMs > toMs) return false;
     const follows = index === actions.length - 1 && toMs - mark.atMs > mark.atMs - previousMs;
-    return follows ? drawBand("action follows", mark.atMs, toMs, labelAction(mark)) : drawBand("action", previousMs, mark.atMs, labelAction(mark));
+    const label = ["mitigator ", labelAction(mark)];
+    return follows ? drawBand("action follows", mark.atMs, toMs, ...label) : drawBand("action", previousMs, mark.atMs, ...label);
   });
   const hotKeyBands = findStretches(samples, (sample) => sample.hotKey?.key).map((stretch) =>
-    drawBand("hot", stretch.fromMs, stretch.toMs, `${stretch.key}: up to ${formatShare(Math.max(...stretch.samples.map((sample) => sample.hotKey?.share ?? 0)))} of the load`));
-  const modeBands = findStretches(samples, (sample) => sample.mode).map((stretch) => drawBand(stretch.key, stretch.fromMs, stretch.toMs, MODES[stretch.key]));
+    drawBand("hot", stretch.fromMs, stretch.toMs, stretch.key, `: up to ${formatShare(Math.max(...stretch.samples.map((sample) => sample.hotKey?.share ?? 0)))} of the load`));
+  const modeBands = findStretches(samples, (sample) => sample.mode).map((stretch) => drawBand(stretch.key, stretch.fromMs, stretch.toMs, MODES[stretch.key] ?? ""));
   const stepMs = 1000 * (TICK_STEPS_S.find((stepS) => stepS * 1000 * MAX_TICKS >= toMs - fromMs) ?? 3600);
   const ticks = Array.from({ length: MAX_TICKS }, (_, index) => zeroMs + (Math.ceil((fromMs - zeroMs) / stepMs) + index) * stepMs)
     .map((ms) => toPercent(ms) < 92 && drawBand("tick", ms, ms + stepMs, formatTime(ms, zeroMs)));
@@ -81,6 +83,6 @@ export function drawLoadChart(scene: Scene<unknown>): HTMLElement[] {
     el("p", { class: "legend" }, el("b", {}, "Operations per second"), el("span", { class: "sign tone-main" }, "served"),
       el("span", { class: "sign tone-bad" }, "refused"), loads.some((load) => load.capacity) && el("span", { class: "sign sign-dashed tone-plain" }, "the node's capacity")),
     ...actions.slice(-MAX_EXPLAINED_ACTIONS).map((mark) =>
-      el("p", { class: "mitigation" }, el("b", {}, `${formatTime(mark.atMs, zeroMs)}, ${labelAction(mark)}: `), String(mark.facts?.description ?? mark.message))),
+      el("p", { class: "mitigation" }, el("b", {}, `${formatTime(mark.atMs, zeroMs)}, mitigator ${labelAction(mark)}: `), String(mark.facts?.description ?? mark.message))),
   ];
 }

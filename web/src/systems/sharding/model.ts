@@ -100,7 +100,7 @@ export function listActions({ history, state, system: { id }, atMs }: Scene<unkn
 }
 
 export const labelAction = ({ event, facts }: Mark): string =>
-  `mitigator ${event === "CureEnded" ? "undoes a mitigation" : ACTION_LABELS[String(facts?.cure)] ?? "acts"}`;
+  event === "CureEnded" ? "undoes a mitigation" : ACTION_LABELS[String(facts?.cure)] ?? "acts";
 
 /** Returns a sentence about the nodes that refuse operations now, if there are any. */
 export function describeOverload({ nodes, mode }: Sample): string[] {

@@ -40,6 +40,7 @@ from .contract import (
 from .detect import diagnose, find_hot_spots
 from .load_snapshot import LoadSnapshot
 from .pending_actions import ACTION_TIMEOUT_S, OBSERVED_ACTION_TIMEOUT_S, PendingActions
+from .policy import describe_undo
 from .rate_limiter import RateLimiter
 from .reverter import Reverter
 from .strategies import Proposal
@@ -281,7 +282,8 @@ class Mitigator:
                 continue
             if self._rate_limiter.is_allowed(revert.action, now_s, self.settings.moves_per_minute):
                 self._record_action(now_s, snapshot, revert.action, revert.shift)
-                return [Decision(None, None, revert.action, revert.explanation)]
+                explanation = f"{describe_undo(revert.action)} because {revert.reason}"
+                return [Decision(None, None, revert.action, explanation)]
         return []
 
     def _record_action(

@@ -15,7 +15,7 @@ from faultlab.contract.sharding import Mitigation, MitigationKind
 from faultlab.text import format_count, join_names
 
 from ..placement.shard_map import Cached, KeyRule, Scattered, ShardId, ShardMap, SubSharded
-from .contract import Action, Decision, DropRule, SetReaders, SetRule
+from .contract import Action, Decision, DropRule, MergeShard, SetReaders, SetRule
 from .formatting import format_key, format_shard
 
 
@@ -96,7 +96,7 @@ def find_corrections(shard_map: ShardMap) -> Iterator[Decision]:
         if cached_key is not None and not is_cacheable(cached_key, shard_map.rules):
             reasons.append("that key is split or scattered")
         if reasons:
-            explanation = f"{rule.description}, which ends now because {join_names(reasons)}"
+            explanation = f"{describe_undo(rule.undo)} because {join_names(reasons)}"
             yield Decision(None, None, rule.undo, explanation)
         elif cached_key is not None:
             desired = Cached(cached_key, settings.stale_reads_ms)
@@ -114,6 +114,20 @@ def list_forbidden_rules(shard_map: ShardMap) -> list[RuleInForce]:
         for rule in list_rules_in_force(shard_map)
         if not rule.is_permanent and find_objections(shard_map.mitigation, rule.mitigation, rule.key)
     ]
+
+
+def describe_undo(undo: Action) -> str:
+    """Returns a clause that says which mitigation the action undoes. Raises ValueError if it undoes none."""
+    match undo:
+        case DropRule(Cached(key)):
+            return f"the cache of {format_key(key)} is dropped"
+        case DropRule(SubSharded(key)):
+            return f"the parts of {format_key(key)} are folded into one counter"
+        case SetReaders(shard):
+            return f"the extra read replicas of {format_shard(shard)} are withdrawn"
+        case MergeShard(source, target):
+            return f"{format_shard(source)} is merged back into {format_shard(target)}"
+    raise ValueError(f"{undo} undoes no mitigation")
 
 
 def _describe_key_rule(rule: KeyRule, settings: Mitigation) -> RuleInForce:

@@ -8,7 +8,6 @@ from collections.abc import Container, Iterator, Mapping
 from typing import NamedTuple
 
 from ..placement.shard_map import Cached, ShardId, SubSharded
-from . import formatting
 from .contract import Action, DropRule, MergeShard, SetReaders
 from .load_snapshot import MIN_Z_SCORE, LoadSnapshot
 from .strategies.cache import estimate_cache_hits
@@ -24,7 +23,8 @@ class Revert(NamedTuple):
 
     action: Action
     shift: dict[str, float]
-    explanation: str
+    reason: str
+    """A clause about the load that makes the mitigation unnecessary."""
 
 
 class Reverter:
@@ -93,28 +93,16 @@ def _propose_reverts(
             writes = snapshot.get_key_writes(rule.key)
             hits = estimate_cache_hits(reads, writes, len(snapshot.measured), snapshot.map.mitigation)
             shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), hits)
-            explanation = (
-                f"the cache of {formatting.format_key(rule.key)} is dropped: the key has {reads:.0f} reads "
-                f"and {writes:.0f} writes a second, which its leader answers again"
-            )
-            yield Revert(DropRule(rule), shift, explanation)
+            yield Revert(DropRule(rule), shift, f"it has {reads:.0f} reads and {writes:.0f} writes a second")
         elif isinstance(rule, SubSharded) and rule.written:
             writes = snapshot.get_key_writes(rule.key)
             shift = _shift_to_leader(snapshot, snapshot.find_shard(rule.key), writes)
-            explanation = (
-                f"the parts of {formatting.format_key(rule.key)} are folded into one counter: "
-                f"it is written {writes:.0f} times a second"
-            )
-            yield Revert(DropRule(rule), shift, explanation)
+            yield Revert(DropRule(rule), shift, f"it is written {writes:.0f} times a second")
     for shard, placement in snapshot.map.shards.items():
         if shard not in snapshot.busy_shards and placement.readers > readers:
             reads = snapshot.get_shard_reads(shard)
             shift = _shift_to_leader(snapshot, shard, reads * (1 - (1 + readers) / (1 + placement.readers)))
-            explanation = (
-                f"the extra read replicas of {formatting.format_shard(shard)} are withdrawn: "
-                f"it is read {reads:.0f} times a second"
-            )
-            yield Revert(SetReaders(shard, readers), shift, explanation)
+            yield Revert(SetReaders(shard, readers), shift, f"it is read {reads:.0f} times a second")
     for new_shard, shard in sorted(split_from.items(), reverse=True):  # The latest split is merged first.
         if {new_shard, shard} & snapshot.busy_shards or new_shard not in snapshot.shards:
             continue
@@ -122,11 +110,7 @@ def _propose_reverts(
         receiver = snapshot.leaders.get(shard)
         giver = snapshot.leaders[new_shard]
         shift = {} if receiver is None or receiver == giver else {receiver: load, giver: -load}
-        explanation = (
-            f"{formatting.format_shard(new_shard)} is merged back into {formatting.format_shard(shard)}: "
-            f"it has {load:.0f} operations a second"
-        )
-        yield Revert(MergeShard(new_shard, shard), shift, explanation)
+        yield Revert(MergeShard(new_shard, shard), shift, f"it has {load:.0f} operations a second")
 
 
 def _shift_to_leader(snapshot: LoadSnapshot, shard: ShardId, load: float) -> dict[str, float]:
