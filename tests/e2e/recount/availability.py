@@ -1,9 +1,11 @@
 """Gaps between writes, failures on each side of a fault, and the load that the machine managed."""
 
+import json
 import re
 from collections.abc import Iterator
 from statistics import median
 
+from . import service
 from .data import without_lost
 from .faults import periods
 from .files import Call, Fault, Run
@@ -50,8 +52,32 @@ def no_outage(run: Run, match: re.Match[str]) -> Values:
 def side(run: Run, match: re.Match[str]) -> Values:
     members = split_names(match[3])
     for period in periods(run):
-        sent = [call for call in calls_during(run, period) if call.member in members]
-        yield sum(not served(call) for call in sent), len(sent), match[3]
+        sent = [failed for call, failed in judge_calls(run, period).items() if call.member in members]
+        yield sum(sent), len(sent), match[3]
+
+
+def judge_calls(run: Run, fault: Fault) -> dict[Call, bool]:
+    """Returns whether each call during the fault failed.
+
+    If the scenario checks failures during faults, late answers count too, and calls that were under way.
+    """
+    expect = json.loads((run.directory / "run.json").read_text())["spec"].get("expect") or ()
+    names = {
+        entry.get("check") or entry["anomaly"]
+        for entry in expect
+        if "fault" in (entry.get("during"), entry.get("relativeTo"))
+    }
+    if not any(name.startswith(("errorRate", "availability")) for name in names):
+        return {call: not served(call) for call in calls_during(run, fault)}
+    cutoff = service.load_end(run)
+    judged = {}
+    for request in service.requests_in(run, fault.start, min(fault.end, cutoff), cutoff, is_fault=True):
+        is_late = request.end - service.due(request.call) > service.timeout_of(run, request.call)
+        judged[request.call] = is_late or not served(request.call)
+    confirmed = confirmed_at(run, fault)
+    return {
+        call: failed for call, failed in judged.items() if failed or not fault.start <= call.end < confirmed
+    }
 
 
 def calls_during(run: Run, fault: Fault) -> list[Call]:

@@ -6,7 +6,7 @@ from collections import Counter
 from statistics import median
 
 from . import service
-from .availability import calls_during, longest_gap, served
+from .availability import calls_during, judge_calls, longest_gap, served
 from .data import without_lost
 from .files import Call, Run
 from .rules import Values, figure, rule, split_names
@@ -49,14 +49,23 @@ def _during(run: Run) -> list[Call]:
     return list({call: None for fault in run.faults for call in calls_during(run, fault)})
 
 
+def _list_failures(run: Run) -> list[bool]:
+    if not run.faults:
+        return [not served(call) for call in run.calls]
+    judged: dict[Call, bool] = {}
+    for fault in run.faults:
+        judged |= judge_calls(run, fault)
+    return list(judged.values())
+
+
 @figure("operationsServed")
 def operations_served(run: Run) -> float:
-    return sum(served(call) for call in _during(run))
+    return _list_failures(run).count(False)
 
 
 @figure("operationsRefused")
 def operations_refused(run: Run) -> float:
-    return sum(not served(call) for call in _during(run))
+    return _list_failures(run).count(True)
 
 
 @figure("medianRead")

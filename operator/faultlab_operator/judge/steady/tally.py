@@ -89,6 +89,8 @@ class Tally:
         """The client's error text for the first failed request that has one."""
         self.users: Counter[int | str] = Counter()
         """The number of requests of each user."""
+        self.by_member: Counter[tuple[str | None, bool]] = Counter()
+        """The number of requests by the last member that they were sent to, and by whether they failed."""
         self.failed_at = array("q")
         """When the requests that failed began, in order."""
         self.traffic = RequestTimes()
@@ -150,6 +152,7 @@ class Tally:
         start_ns = request.operation.start
         self.sent[endpoint] += 1
         self.users[request.user] += 1
+        self.by_member[request.operation.last_member, request.failed] += 1
         first = last = bisect_right(self._starts, start_ns) - 1
         if first < 0 or start_ns >= self._seconds[first].end_ns:
             first = last = first + 1  # It began before its window did.

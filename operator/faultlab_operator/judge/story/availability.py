@@ -1,13 +1,11 @@
 """Sentences about what clients could do during a fault, overall and on each side of it."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 from faultlab.contract.run import FaultRecord
-from faultlab.history.operations import Operation
 from faultlab.text import format_count, join_names
 from faultlab_operator.common.formatting import format_duration, format_history_time
-from faultlab_operator.judge.activity import is_unequal_cas
 from faultlab_operator.judge.availability import Window
 
 
@@ -22,14 +20,13 @@ def describe_outage(gap: Window, *, writes_lost: bool) -> str:
 
 
 def describe_sides(
-    fault: FaultRecord, members: Sequence[str], operations: Iterable[Operation], *, partial: bool
+    fault: FaultRecord, members: Sequence[str], sent: Counter[tuple[str | None, bool]], *, partial: bool
 ) -> str:
     """Says how many of the operations during the fault failed on each side. Empty if none did.
 
-    An operation counts for the last member that it was sent to. `partial` means that the next fault began
+    `sent` is the result of `count_outcomes`. `partial` means that the next fault began
     before this one ended.
     """
-    sent = Counter((op.last_member, op.outcome != "ok" and not is_unequal_cas(op)) for op in operations)
     contacted = {member for member, _ in sent}
     counts: list[tuple[int, int, list[str]]] = []
     for side in _group_into_sides(fault, [member for member in members if member in contacted]):

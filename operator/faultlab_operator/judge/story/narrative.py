@@ -24,6 +24,7 @@ from faultlab_operator.judge.reachability import (
     get_leader_title,
 )
 from faultlab_operator.judge.rollouts import find_rollouts
+from faultlab_operator.judge.steady.fault_outcomes import count_outcomes
 from faultlab_operator.judge.story.availability import describe_outage, describe_sides
 from faultlab_operator.judge.story.faults import describe_fault, describe_restarts, find_fenced_members
 from faultlab_operator.judge.story.leadership import LeadershipNarrator
@@ -245,8 +246,7 @@ def _build_chapter(
         *record.members.get(record.system_under_load, ()),
         *record.passing.get(record.system_under_load, ()),
     )
-    during = select_during_fault(record, run.operations, window)
-    sides = describe_sides(fault, members, during, partial=window != fault_window)
+    sides = describe_sides(fault, members, count_outcomes(run, [window]), partial=window != fault_window)
     sides = "" if record.load_profile.asks_every_member else sides
     writes, outage_ns = _describe_writes(run, useful_operations, window, some_failed=bool(sides))
 

@@ -13,12 +13,12 @@ from faultlab.contract.summary import Figure
 from faultlab.history.operations import Operation
 from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.judge.activity import is_unequal_cas
 from faultlab_operator.judge.availability import Window, find_longest_write_gap
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes.losses import COLLECTION_WRITES
-from faultlab_operator.judge.windows import FaultWindow, select_during_fault
+from faultlab_operator.judge.steady.fault_outcomes import count_outcomes, select_during_faults
+from faultlab_operator.judge.windows import FaultWindow
 
 KEY_WRITES: Final = frozenset({"write", "append", "cas", "incr", "update", "delete"}) | COLLECTION_WRITES
 """The operations that write a key.
@@ -81,15 +81,12 @@ def _measure_operations(
 ) -> Iterator[Figure]:
     """Yields the figures on how many operations were served during the faults, and how fast."""
     when = {0: "", 1: " during the fault"}.get(len(faults), " during faults")
-    served = 0
-    refused = 0
+    outcomes = count_outcomes(run, faults)
+    refused = sum(count for (_, has_failed), count in outcomes.items() if has_failed)
+    served = outcomes.total() - refused
     reads_ns = array("q")
     writes_ns = array("q")
-    for operation in _select_during_faults(run, faults):
-        if operation.outcome != "ok" and not is_unequal_cas(operation):
-            refused += 1
-            continue
-        served += 1
+    for operation in select_during_faults(run, faults):
         if operation.outcome == "ok" and operation.completed is not None:
             latencies_ns = writes_ns if operation.is_write else reads_ns
             latencies_ns.append(operation.completed - operation.invoked)
@@ -115,16 +112,3 @@ def measure_service_figures(service: ServiceRecord) -> Iterator[Figure]:
     yield Figure("requests", f"Requests{when}", period.requests)
     if period.p99_ms is not None:
         yield Figure("requestsP99", f"p99{when}", period.p99_ms, "ms")
-
-
-def _select_during_faults(run: RecordedRun, faults: Sequence[Window]) -> Iterator[Operation]:
-    """Yields each operation that counts for any of the faults, once. Without faults, yields all."""
-    if not faults:
-        yield from run.operations
-    counted_until_ns = 0
-    for fault in sorted(faults, key=lambda window: window.start_ns):
-        if fault.end_ns > counted_until_ns:
-            yield from select_during_fault(
-                run.record, run.operations, Window(max(fault.start_ns, counted_until_ns), fault.end_ns)
-            )
-            counted_until_ns = fault.end_ns

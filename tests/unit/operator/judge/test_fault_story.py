@@ -103,6 +103,20 @@ def test_before_a_fault_is_confirmed_failures_count_for_it_and_successes_do_not(
     assert (figures["operationsServed"], figures["operationsRefused"]) == (80, failed)
 
 
+def test_the_check_the_figure_and_the_story_count_the_same_failures(tmp_path: Path) -> None:
+    made = short_run(lambda op: op.member == "demo-4" and S <= op.time < 3 * S, cut_edges=cut("40 41 42 43"))
+    made.change(
+        spec={**made.record.spec, "expect": [{"check": "errorRate", "during": "fault", "atMost": "1"}]}
+    )
+    under_way = replace(made.history[0], process=99, member="demo-4", time=950 * MS)
+    made.history += [under_way, replace(under_way, type="info", error="no answer", time=1200 * MS)]
+    verdict = judged(made, tmp_path)
+    (refused,) = (figure.value for figure in verdict.lesson.figures if figure.name == "operationsRefused")
+    (check,) = (check for check in verdict.checks if check.check == "errorRate")
+    assert check.message.startswith(f"{refused} of ")
+    assert find_mention(verdict.story, f"{refused} of {refused}", "demo-4")
+
+
 @pytest.mark.parametrize(("error", "failed"), [(CAS_MISMATCH, False), ("SESSIONEXPIRED", True)])
 def test_a_cas_counts_as_failed_only_if_it_was_refused(tmp_path: Path, error: str, failed: bool) -> None:
     made = short_run(cut_edges=cut("01"))
