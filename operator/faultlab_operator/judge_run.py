@@ -1,4 +1,4 @@
-"""The judge's process: a run's directory in, `verdict.json`, `report.html` and `seconds.csv` out.
+"""The judge's process: a run's directory in, `verdict.json`, `report.html` and the files that it names out.
 
 A child of the operator, whose loop must not wait: `python -m faultlab_operator.judge_run DIR`.
 It reads nothing but the directory, so a verdict can be given again, later and elsewhere.
@@ -19,7 +19,7 @@ if __name__ == "__main__":
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
-from faultlab.contract.run_files import SECONDS_FILE, VERDICT_FILE
+from faultlab.contract.run_files import REPEAT_FILE, SECONDS_FILE, VERDICT_FILE
 from faultlab.history.progress import show_progress
 from faultlab_operator.judge.diagnosis.findings import diagnose
 from faultlab_operator.judge.linearizability import run_faultlab_checker
@@ -27,6 +27,7 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay, read_history_for_replay
 from faultlab_operator.report.page import render_report
+from faultlab_operator.report.reproduce import format_repeat_file
 from faultlab_operator.report.seconds import format_seconds
 from faultlab_operator.runs.decoding import refuse_later_format
 from faultlab_operator.runs.errors import ScenarioError
@@ -75,6 +76,7 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     seconds = format_seconds(run)
     replace_file(directory / SECONDS_FILE, seconds)
     replace_file(directory / REPORT_FILE, render_report(run, verdict, changes, findings, seconds).encode())
+    replace_file(directory / REPEAT_FILE, format_repeat_file(run.record).encode())
     write_lead(directory, findings.lead)
     if (manifest := build_reproduction(run, verdict)) is not None:
         replace_file(directory / REPLAY_FILE, manifest.encode())

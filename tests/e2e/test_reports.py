@@ -2,18 +2,20 @@
 
 import json
 import os
+import shlex
 from pathlib import Path
 
 import pytest
 import yaml
 
 from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
+from tests.support.pasting import list_commands, paste
 from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 QUICK = ROOT / "tests" / "e2e" / "scenarios" / "quick.yaml"
 NAME = "quick"
-FILES = {"events.ndjson", "history.ndjson", "report.html", "seconds.csv", "verdict.json"}
+FILES = {"events.ndjson", "history.ndjson", "report.html", "repeat.yaml", "seconds.csv", "verdict.json"}
 
 
 @NEEDS_A_CORE
@@ -41,6 +43,19 @@ def test_an_applied_run_is_undisturbed_by_a_second_and_reported_also_after_its_s
     listed = world_lab.faultlab("report", "-n", namespace)
     assert [line.split()[:2] for line in listed.stdout.splitlines()[1:]] == [[namespace, NAME]]
     assert "Pass" in listed.stdout
+
+
+@pytest.mark.soak
+def test_a_fetched_run_is_repeated_by_the_command_in_its_report(
+    world_lab: Lab, namespace: str, tmp_path: Path
+) -> None:
+    assert world_lab.apply(tmp_path, namespace, yaml.safe_load(QUICK.read_text())).returncode == 0
+    wait_until(lambda: world_lab.status_of("scenario", NAME, namespace).get("phase") == "Done", "Done", 170)
+    folder = tmp_path / "fetched"
+    seed = _report(world_lab, namespace, folder)["seed"]
+    command = shlex.join([*shlex.split(list_commands(folder)[-1]), *world_lab.cluster_options()])
+    repeated = json.loads((paste(command, folder, world_lab.environment) / "verdict.json").read_text())
+    assert (repeated["namespace"], repeated["seed"]) == (namespace, seed)
 
 
 def _report(lab: Lab, namespace: str, out: Path, *more: str) -> dict[str, object]:

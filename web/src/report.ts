@@ -3,7 +3,7 @@
 import "./style.css";
 import "./report.css";
 import { HINT, showCausalOrder } from "./views/causality.ts";
-import { createAlignedViews } from "./views/compare.ts";
+import { createAlignedViews, drawLabelledPicture } from "./views/compare.ts";
 import type { Change, Mark, Proof, Stamp } from "./model/contract.ts";
 import { findCurrentRun } from "./model/state.ts";
 import { PICTURES } from "./systems/table.ts";
@@ -90,11 +90,13 @@ async function showComparison(container: HTMLElement): Promise<void> {
   const packed = [...container.querySelectorAll("script")];
   if (packed.length !== 2) return;
   const replays = await Promise.all(packed.map((script) => unpack(script.textContent ?? "")));
-  const { views: [before, after] } = createAlignedViews(replays.map((replay) => replay.changes), packed.map((script) => script.dataset.title ?? ""));
+  const labels = packed.map((script) => script.dataset.label ?? "");
+  const { views: [before, after] } = createAlignedViews(replays.map((replay) => replay.changes), packed.map((script) => script.dataset.title ?? ""), labels);
   [before, after].forEach(makeReadOnly);
   before.player.playing = false;
   before.player.atMs = findInitialTimeMs(before);
-  container.append(el("div", { class: "replay two-runs" }, before.timeline.root, after.timeline.root, before.systems, after.systems));
+  container.append(el("div", { class: "replay two-runs" }, before.timeline.root, after.timeline.root,
+    drawLabelledPicture(before, labels[0] ?? ""), drawLabelledPicture(after, labels[1] ?? "")));
   container.classList.add("plays");
 }
 
@@ -139,6 +141,8 @@ function enableCopyButton(button: HTMLButtonElement): void {
 const logFailure = (error: unknown): void => console.warn("The replay cannot be shown:", error);
 for (const container of document.querySelectorAll<HTMLElement>("[data-replay]")) showReplay(container).catch(logFailure);
 for (const container of document.querySelectorAll<HTMLElement>("[data-compare]")) showComparison(container).catch(logFailure);
+// A search's report is two folders up only as long as this one lies in the search's folder.
+if (!/\/runs\/\d+-[^/]+\/report\.html$/.test(location.pathname)) document.querySelector("#search")?.remove();
 enableSourceFilters(document.querySelectorAll(".filters input"));
 enableCausalOrder(document.querySelectorAll("tr[data-clocks]"));
 document.querySelectorAll<HTMLButtonElement>("button.copy").forEach(enableCopyButton);

@@ -4,9 +4,8 @@ import copy
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from itertools import chain
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from rich.console import Console
 
@@ -17,6 +16,7 @@ from faultlab_cli.files.manifest_files import SCENARIO_FIELDS, Document, Manifes
 from faultlab_cli.runs.scenario_file import load_series
 from faultlab_kube.errors import InputError
 from faultlab_operator.overrides import apply_overrides, get_list_entries
+from faultlab_operator.scenario.alternatives.commands import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS, names_files
 
 AS_WRITTEN: Final = "As written"
 
@@ -54,13 +54,18 @@ class RunRequest:
         arguments = [f"./{path}" if path.startswith("-") else path]
         if self.only is not None:
             arguments += ["--only", self.only]
+        return [*arguments, *self.file_options, *(f"--secret={reference}" for reference in self.secrets)]
+
+    @property
+    def file_options(self) -> list[str]:
+        """The arguments that give the load its files."""
+        arguments = []
         for locustfile in self.locustfiles:
             arguments += ["--locustfile", str(locustfile)]
         for client in self.clients:
             arguments += ["--client", str(client)]
         arguments += [f"--include={path}" for path in self.include]
         arguments += [f"--exclude={pattern}" for pattern in self.exclude]
-        arguments += [f"--secret={reference}" for reference in self.secrets]
         return arguments
 
 
@@ -197,7 +202,7 @@ def _apply_request(
 ) -> Document:
     """Adds the user's client, Secrets and Locust file to the scenario, and returns the result.
 
-    Also sets `spec.invocation`, from which the verdict builds the commands that it suggests.
+    Also sets `spec.invocation`, from which the verdict and the report build their commands.
     """
     if request.clients:
         from faultlab_cli.runs.own_locks import with_clients
@@ -222,40 +227,46 @@ def _apply_request(
             notify=request.notify,
         )
     spec = document.get("spec") or {}
-    spec.pop("invocation", None)  # A report's manifest has that of its own run.
-    sources = {}
-    for alternative in get_list_entries(spec, "alternatives"):
-        if (name := alternative.get("scenario")) and (
-            source := _find_other_scenario(name, request).source
-        ) != [name]:
-            sources[name] = source
-    invocation = {
-        "source": request.source if request.source != [document["metadata"]["name"]] else [],
-        "options": list(request.options),
-        "set": list(request.settings),
-        "sources": sources,
-        **(alternative_fields or {}),
+    invocation: Document = {
+        "options": request.options,
+        "files": request.file_options,
+        "set": request.settings,
     }
-    invocation = {field: value for field, value in invocation.items() if value}
-    if spec.get("alternatives") and invocation:
-        if _can_fit_in_invocation([request.source, request.options, request.settings, *sources.values()]):
-            spec["invocation"] = invocation
-        else:
-            del spec["alternatives"]  # No advice is better than a command that lacks an argument.
+    if alternatives := get_list_entries(spec, "alternatives"):
+        names = [alternative["scenario"] for alternative in alternatives if alternative.get("scenario")]
+        sources = {name: _find_other_scenario(name, request).source for name in names}
+        sources = {name: source for name, source in sources.items() if source != [name]}
+        invocation |= {"source": request.source, "sources": sources, **(alternative_fields or {})}
+        if sources or request.source != [document["metadata"]["name"]]:
+            invocation["directory"] = str(Path.cwd())
+    record_invocation(spec, invocation)
     return document
 
 
-def _can_fit_in_invocation(argument_lists: Sequence[Sequence[str]]) -> bool:
-    """Returns whether the API server would accept these lists of arguments in `spec.invocation`."""
-    from faultlab_operator.scenario.alternatives.limits import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS
+def record_invocation(spec: Document, invocation: Document) -> None:
+    """Sets `spec.invocation` to the fields that have a value, and that the API server would accept."""
+    if names_files([*invocation["options"], *invocation["files"]]):
+        invocation = {**invocation, "directory": str(Path.cwd())}
+    recorded = {}
+    for field, value in invocation.items():
+        if value and _can_record(value):
+            recorded[field] = list(value) if isinstance(value, tuple) else value
+        elif value:
+            spec.pop("alternatives", None)  # No advice is better than a command that lacks an argument.
+    spec.pop("invocation", None)
+    if recorded:
+        spec["invocation"] = recorded
 
-    if any(len(arguments) > MAX_ARGUMENTS for arguments in argument_lists):
-        return False
-    return all(
-        # A path that is not UTF-8 has surrogates, which no API server takes.
-        len(argument) <= MAX_ARGUMENT_LENGTH and argument == argument.encode(errors="replace").decode()
-        for argument in chain.from_iterable(argument_lists)
-    )
+
+def _can_record(value: Any) -> bool:
+    """Returns whether an argument, or a list or mapping of arguments, is within the bounds."""
+    if isinstance(value, dict):
+        return all(map(_can_record, value.values()))
+    if isinstance(value, list | tuple):
+        return len(value) <= MAX_ARGUMENTS and all(map(_can_record, value))
+    text = str(value)
+    # A path that is not UTF-8 has surrogates, which no API server takes.
+    return len(text) <= MAX_ARGUMENT_LENGTH and text == text.encode(errors="replace").decode()
 
 
 def apply_settings(scenario: Document, settings: Sequence[str]) -> Document:

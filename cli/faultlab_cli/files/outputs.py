@@ -11,7 +11,7 @@ from faultlab_cli.errors import CliError
 
 _RESULTS = (
     *("*.json", "*.ndjson", "*.html", "*.csv", "*.log", "trace.txt", "runs", "logs"),
-    *("found-*.yaml", "replay.yaml", "compose-manifests.yaml"),
+    *("found-*.yaml", "repeat.yaml", "replay.yaml", "compose-manifests.yaml"),
 )
 """What a command may write into its output folder."""
 _MAIN_RESULTS = ("verdict.json", "run.json", "find.json", "diagram.html", "comparison.html")

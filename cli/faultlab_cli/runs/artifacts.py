@@ -5,7 +5,7 @@ from datetime import datetime
 from pathlib import Path
 
 from faultlab.contract.run import VerdictDocument
-from faultlab.contract.run_files import LEAD_FILE, LOGS_FILE, RESPONSES_FILE
+from faultlab.contract.run_files import LEAD_FILE, LOGS_FILE, REPEAT_FILE, RESPONSES_FILE
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
 from faultlab_operator.runs.errors import RecordError
@@ -26,7 +26,7 @@ def fetch(operator: OperatorPod, base: str, names: Iterable[str], folder: Path) 
     try:
         folder.mkdir(parents=True, exist_ok=True)
         # Remove these files of an earlier run in the same folder, or they would be taken for this run's.
-        for name in (LOGS_FILE, RESPONSES_FILE, LEAD_FILE):
+        for name in (LOGS_FILE, RESPONSES_FILE, LEAD_FILE, REPEAT_FILE):
             (folder / name).unlink(missing_ok=True)
         for name in names:
             operator.fetch(f"{base}/artifacts/{name}", folder / name)

@@ -77,7 +77,7 @@ def compare(
     The page is written into the folder `after`. It is opened if `open_page` is True, or if it is None and
     there is a browser.
     """
-    from faultlab_operator.report import comparison
+    from faultlab_operator.report import comparison, side_by_side
 
     page = after / PAGE_FILE
     old, new = runs = _load_runs(list(zip(comparison.DEFAULT_LABELS, (before, after), strict=True)), page)
@@ -85,7 +85,9 @@ def compare(
     if output is not Output.table:
         differences = {
             "about": comparison.compare_surroundings(old.verdict, new.verdict),
-            "settings": comparison.compare_settings(old.verdict.settings, new.verdict.settings),
+            "settings": comparison.compare_settings(
+                *(side_by_side.get_settings(run.verdict) for run in runs)
+            ),
             "numbers": [
                 number for number in comparison.compare_numbers(old, new) if number.before != number.after
             ],
@@ -210,8 +212,8 @@ def _print_summaries(console: Console, runs: Sequence[JudgedRun]) -> None:
         for run in runs:
             console.print(Padding.indent(Text.assemble((f"{run.label}: ", "bold"), run.lesson.happened), 2))
         console.print()
-    if not differing and len(runs) > 1:
-        console.print("  The runs had the same settings: any difference is due to chance.")
+    if len(runs) > 1 and (chance := side_by_side.describe_chance(differing)):
+        console.print(f"  {chance}")
     elif more := len(differing) - len(brief):
         console.print(
             f"  The page lists {format_count(more, 'more difference')} in their settings.", style="dim"

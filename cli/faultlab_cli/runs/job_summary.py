@@ -16,6 +16,7 @@ from faultlab_operator.common.presentation import (
     REMEDIES_HEADING,
     CheckState,
     classify_harm,
+    describe_settings,
     get_check_state,
 )
 
@@ -86,6 +87,8 @@ def _iter_verdict_lines(verdict: VerdictDocument) -> Iterator[str]:
     summary = verdict.lesson
     yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_escape(summary.title)}"
     yield from ("", f"**{_escape(summary.happened)}**")
+    if summary.settings:
+        yield from ("", _escape(_shorten(describe_settings(summary))))
     if reasons := [*verdict.reasons, *verdict.substitutions]:
         yield ""
         yield from (f"- {_escape(_shorten(reason))}" for reason in reasons)

@@ -16,7 +16,7 @@ import msgspec
 from faultlab.contract.run import SIMULATION, CheckRecord, VerdictDocument
 from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_operator.common.formatting import format_quantity
-from faultlab_operator.common.presentation import REMEDIES_HEADING, find_validity_reasons
+from faultlab_operator.common.presentation import REMEDIES_HEADING, describe_settings, find_validity_reasons
 from faultlab_operator.judge.steady.evidence import build_evidence_tables
 
 VALIDITY_CASE: Final = "the run counts"
@@ -91,6 +91,8 @@ def _iter_summary_lines(verdict: VerdictDocument) -> Iterator[str]:
     summary = verdict.lesson
     yield f"{verdict.verdict}: {summary.title}"
     yield summary.happened
+    if summary.settings:
+        yield describe_settings(summary)
     yield from verdict.reasons
     yield from filter(None, (summary.cause, *summary.remarks, summary.why))
     if summary.remedies or summary.no_remedy:

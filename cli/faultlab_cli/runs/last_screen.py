@@ -27,7 +27,12 @@ from faultlab_cli.runs.summary import MARKS, print_table, print_verdict, render_
 from faultlab_cli.terminal.escaping import escape_to_one_line
 from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.formatting import format_quantity, format_times
-from faultlab_operator.common.presentation import CheckState, find_validity_reasons, get_check_state
+from faultlab_operator.common.presentation import (
+    CheckState,
+    describe_settings,
+    find_validity_reasons,
+    get_check_state,
+)
 from faultlab_operator.judge.check_registry import get_declaration
 from faultlab_operator.judge.doubt_registry import DOUBTS
 from faultlab_operator.judge.doubts import (
@@ -157,6 +162,8 @@ def _iter_story_paragraphs(verdict: VerdictDocument) -> Iterator[Paragraph]:
     summary = verdict.lesson
     indent = Text("  ")
     yield Paragraph(Text(), summary.title, _Priority.TITLE, style="bold")
+    if summary.settings:
+        yield Paragraph(indent, describe_settings(summary), _Priority.REMARK, "remark", style="dim")
     if summary.cause:
         yield Paragraph(indent, summary.cause, _Priority.CAUSE, "remark")
     for remark in summary.remarks:

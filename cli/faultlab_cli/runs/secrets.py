@@ -2,16 +2,13 @@
 
 import copy
 from collections.abc import Sequence
-from typing import Final
 
 from pydantic import ValidationError
 
+from faultlab.contract.run_files import COPY_SECRET
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.manifest_files import Document
 from faultlab_operator.resources.user_code import SecretSource
-
-COPY_SECRET: Final = "compose-masked-values"
-"""The Secret that lists the secret values of a Compose file's copy."""
 
 
 def with_copy_secret(scenario: Document) -> Document:
@@ -41,7 +38,9 @@ def with_secrets(scenario: Document, options: Sequence[str], *, gets_locustfile:
     code_spec = load[field] = load.get(field) or {}
     if not isinstance(code_spec, dict) or not isinstance(code_spec.get("secrets") or [], list):
         raise CliError(f"spec.load.{field} must be a mapping, and its secrets a list")
-    code_spec["secrets"] = [*(code_spec.get("secrets") or []), *sources]
+    # The manifest of an earlier run has them already.
+    earlier = [source for source in code_spec.get("secrets") or () if source not in sources]
+    code_spec["secrets"] = [*earlier, *sources]
     return scenario
 
 

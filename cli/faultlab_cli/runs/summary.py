@@ -23,6 +23,7 @@ from faultlab_operator.common.presentation import (
     CheckState,
     Harm,
     classify_harm,
+    describe_settings,
     get_check_state,
     list_statistics,
 )
@@ -157,6 +158,8 @@ def _print_summary(console: Console, verdict: VerdictDocument) -> None:
     colour = COLOURS[summary.tone]
     lines = Text.assemble(render_badge(verdict), "  ", (summary.title, "bold"))
     lines.append(f"\n\n{summary.happened}", style=f"bold {colour}")
+    if summary.settings:
+        lines.append(f"\n{describe_settings(summary)}")
     for reason in verdict.reasons:
         lines.append(f"\n{reason}")
     if explanation := [sentence for sentence in (summary.cause, *summary.remarks) if sentence]:

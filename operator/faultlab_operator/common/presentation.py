@@ -1,5 +1,6 @@
 """What the terminal, the report and the CI files all show below a verdict's summary."""
 
+import shlex
 from typing import Final, Literal
 
 from faultlab.contract.run import CheckRecord, ServiceRecord, VerdictDocument
@@ -17,6 +18,12 @@ REMEDIES_HEADING: Final = "What prevents it"
 
 CheckState = Literal["pass", "shown", "prevented", "fail", "unknown"]
 Harm = Literal["", "shown", "broken"]
+
+
+def describe_settings(summary: Summary) -> str:
+    """Returns a line that names the run's `--set` values; empty if it had none."""
+    options = [f"--set {shlex.quote(setting)}" for setting in summary.settings]
+    return f"Run with {' '.join(options)}" if options else ""
 
 
 def get_check_state(check: CheckRecord) -> CheckState:

@@ -195,6 +195,7 @@ def render_runs(runs: Sequence[JudgedRun], warnings: Sequence[str] = ()) -> str:
         "figures": side_by_side.build_figure_rows([judged.lesson for judged in runs]),
         "settings": settings,
         "brief_settings": brief_settings,
+        "chance": side_by_side.describe_chance(settings) if len(runs) > 1 else "",
         **_draw_charts([judged.run for judged in runs], buckets, axes),
         "heat_maps": heat.render_compared_maps(maps),
         "further": [*build_further_rows(runs), *side_by_side.build_check_rows(verdicts)],
@@ -228,16 +229,16 @@ def _draw_charts(
     }
 
 
-def _embed_replays(runs: Sequence[JudgedRun], limit: int) -> list[tuple[str, str]]:
-    """Returns (title, encoded replay) for a pair of runs, together within `limit` characters, or nothing."""
+def _embed_replays(runs: Sequence[JudgedRun], limit: int) -> list[str]:
+    """Returns the encoded replays of a pair of runs, together within `limit` characters, or nothing."""
     if len(runs) != 2:
         return []
-    replays: list[tuple[str, str]] = []
+    replays: list[str] = []
     for judged in runs:
         embedded = embed_replay(judged.changes, (), limit // 2) if judged.changes else None
         if embedded is None:
             return []
-        replays.append((f"{judged.label}: {judged.called}", embedded.text))
+        replays.append(embedded.text)
     return replays
 
 

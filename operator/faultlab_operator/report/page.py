@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from markupsafe import Markup
 
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
-from faultlab.contract.run_files import SECONDS_FILE
+from faultlab.contract.run_files import REPEAT_FILE, SECONDS_FILE
 from faultlab.contract.summary import Figure
 from faultlab.contract.web_ui import Change
 from faultlab_operator.common.formatting import format_history_time, format_term_suffix
@@ -125,11 +125,15 @@ def render_report(
         "workloads": pods.build_workload_rows(run.record, run.events),
         "events": sections.render_event_list(run.events, run.record.members),
         "phases": sections.build_phase_rows(run.record.phases),
-        "extract_command": reproduce.build_extract_command(verdict),
-        "command": reproduce.build_run_command(verdict),
-        "kubectl_command": reproduce.build_kubectl_command(verdict),
-        "secrets_to_supply": reproduce.describe_missing_secrets(verdict),
-        "manifest": reproduce.render_manifest(verdict),
+        "search": run.record.scenario_spec.invocation.search,
+        "remedies": [
+            (remedy.title, reproduce.build_remedy_command(run.record, remedy)) for remedy in summary.remedies
+        ],
+        "repeat_file": REPEAT_FILE,
+        "command": reproduce.build_run_command(run.record),
+        "kubectl_command": reproduce.build_kubectl_command(run.record),
+        "secrets_to_supply": reproduce.describe_missing_secrets(run.record),
+        "manifest": reproduce.render_manifest(run.record),
     }
     without_replay = render_page("report.html", **values, replay=None)
     replay = _build_replay(run, verdict, changes, MAX_BYTES - len(without_replay.encode()))

@@ -1,90 +1,134 @@
-"""Produces the manifest and the command that reproduce a run.
+"""Produces the manifest and the commands that repeat a run. Each command works in the run's folder.
 
 A report omits containers' commands and the values of their variables, because masking can miss a secret in
-them. The whole manifest is in `verdict.json`.
+them. The file beside it has the whole manifest.
 """
 
-import re
+import copy
+import shlex
+from collections.abc import Sequence
 from typing import Any, Final
 
-import yaml
-
-from faultlab.contract.run import SIMULATION, VerdictDocument
-from faultlab.masking.manifests import describe_placeholder_problem
+from faultlab.contract.run import SIMULATION
+from faultlab.contract.run_files import COPY_SECRET, REPEAT_FILE
+from faultlab.contract.summary import Remedy
+from faultlab.masking.manifests import describe_placeholder_problem, find_user_code
 from faultlab.masking.masker import PLACEHOLDER
-from faultlab_operator.resources.base import API_VERSION
+from faultlab_operator.judge.summary.settings import omit_container_value
+from faultlab_operator.runs.manifest import build_spec, format_scenario
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.scenario.alternatives.commands import format_run_command, run_in_directory
 
 MAX_MANIFEST_LENGTH: Final = 200_000
-"""The length limit of the manifest; a server's own configuration within it may be long."""
+"""The length limit of the manifest in a report; a server's own configuration within it may be long."""
 
-WORLD_OPTIONS: Final = {"embedded": "", SIMULATION: " --world simulation"}
+WORLD_OPTIONS: Final = {"embedded": (), SIMULATION: ("--world", "simulation")}
 """The options of `faultlab run`, by the run's world; others are clusters."""
 
-_CONTAINER_OVERRIDE: Final = re.compile(r"(?:env\.|[^=]*\.(?:containers|initContainers)\b)[^=]*=")
-"""The start of a `--set` argument that changes a container."""
+_CLUSTER_OPTIONS: Final = frozenset({"--context", "--kubeconfig"})
+_CODE_FIELDS: Final = ("inline", "files", "packedFiles")
 
 
-def build_extract_command(verdict: VerdictDocument) -> str | None:
-    """Returns the command that extracts the manifest from `verdict.json`; None if nothing is omitted."""
-    if not _has_container_values(verdict):
-        return None
-    header = f'apiVersion: "{API_VERSION}", kind: "Scenario", metadata: {{name: .scenario}}'
-    return f"jq '{{{header}, spec: (.settings + {{seed}})}}' verdict.json > {_get_file_name(verdict)}"
+def format_repeat_file(record: RunRecord) -> str:
+    """Returns the content of `REPEAT_FILE`."""
+    header = "# Written by `faultlab`: the Scenario as it ran. report.html has the command that repeats it.\n"
+    return header + format_scenario(record.scenario, build_spec(record))
 
 
-def build_run_command(verdict: VerdictDocument) -> str:
-    """Returns the command that runs the manifest, saved under the scenario's name."""
-    world_option = WORLD_OPTIONS.get(verdict.world, " --world kubernetes")
-    return f"faultlab run {_get_file_name(verdict)} -n {verdict.namespace}{world_option}"
-
-
-def build_kubectl_command(verdict: VerdictDocument) -> str | None:
-    """Returns the kubectl command that repeats the run, or None unless the run was on a cluster."""
-    if verdict.world in WORLD_OPTIONS:
-        return None
-    # A Scenario runs once, so applying it over the finished one would start nothing.
-    return f"kubectl replace --force -n {verdict.namespace} -f {_get_file_name(verdict)}"
-
-
-def build_manifest(verdict: VerdictDocument) -> dict[str, Any]:
-    """Returns the run's Scenario with all defaults, and with the seed that the run used."""
-    spec = {**(verdict.settings or {}), "seed": verdict.seed}
-    return {
-        "apiVersion": API_VERSION,
-        "kind": "Scenario",
-        "metadata": {"name": verdict.scenario},
-        "spec": spec,
-    }
-
-
-def describe_missing_secrets(verdict: VerdictDocument) -> str:
-    """Says which values the manifest lacks, and how to supply them; empty if it lacks none."""
-    problem = describe_placeholder_problem(verdict.settings or {}, from_secrets=())
-    return problem and f"{problem[0].upper()}{problem[1:]}."
-
-
-def render_manifest(verdict: VerdictDocument) -> str:
+def render_manifest(record: RunRecord) -> str:
     """Renders the manifest as YAML without its containers' values, truncating a very long one."""
-    text: str = yaml.safe_dump(
-        _omit_container_values(build_manifest(verdict)), sort_keys=False, allow_unicode=True, width=100
-    )
+    text = format_scenario(record.scenario, _omit_container_values(build_spec(record)))
     if len(text) <= MAX_MANIFEST_LENGTH:
         return text
-    return (
-        f"{text[:MAX_MANIFEST_LENGTH]}\n# ... too long for this page: "
-        f"`settings` of verdict.json has all of it\n"
-    )
+    return f"{text[:MAX_MANIFEST_LENGTH]}\n# ... too long for this page: {REPEAT_FILE} has all of it\n"
 
 
-def _get_file_name(verdict: VerdictDocument) -> str:
-    """Returns the manifest's file name, with the suffix `-again` if container values are left out."""
-    # The extracted manifest must not overwrite the user's original.
-    return f"{verdict.scenario}-again.yaml" if _has_container_values(verdict) else f"{verdict.scenario}.yaml"
+def build_run_command(record: RunRecord, settings: Sequence[str] = ()) -> str:
+    """Returns the command that repeats the run with these `--set` values.
+
+    It is empty for a run on the copy of a Compose file that the run did not record.
+    """
+    invocation = record.scenario_spec.invocation
+    arguments = [*_list_file_options(record), *invocation.options]
+    if "--compose" not in arguments:  # A copy gets a namespace of its own.
+        if _has_copy_secret(record):
+            return ""
+        if "-n" not in arguments:
+            arguments += ["-n", record.namespace]
+    if "--world" not in arguments:
+        arguments += WORLD_OPTIONS.get(record.world, ("--world", "kubernetes"))
+    for setting in settings:
+        arguments += ["--set", setting]
+    return format_run_command(REPEAT_FILE, arguments, invocation.directory)
 
 
-def _has_container_values(verdict: VerdictDocument) -> bool:
-    """Returns whether the run's settings have values for containers, which the report leaves out."""
-    return bool(_omit_container_values(verdict.settings) != verdict.settings)
+def build_kubectl_command(record: RunRecord) -> str:
+    """Returns the kubectl command that repeats a run on a cluster; empty if it needs more than kubectl."""
+    options = record.scenario_spec.invocation.options
+    needs_more = _list_file_options(record) or "--compose" in options or _has_copy_secret(record)
+    if record.world in WORLD_OPTIONS or needs_more or not _CLUSTER_OPTIONS.isdisjoint(options):
+        return ""
+    # A Scenario runs once, so applying it over the finished one would start nothing.
+    return shlex.join(["kubectl", "replace", "--force", "-n", record.namespace, "-f", REPEAT_FILE])
+
+
+def build_remedy_command(record: RunRecord, remedy: Remedy) -> str:
+    """Returns a remedy's command for the run's folder; empty if it names a file in an unknown place.
+
+    The remedy's own command is for the folder in which the run was started.
+    """
+    spec = record.scenario_spec
+    invocation = spec.invocation
+    alternative = next((entry for entry in spec.alternatives if entry.title == remedy.title), None)
+    if alternative and alternative.scenario:
+        is_from_library = alternative.scenario not in invocation.sources
+    elif invocation.source == (record.scenario,):
+        is_from_library = True
+    elif alternative and not invocation.alternative:
+        return build_run_command(record, alternative.settings)
+    else:  # The manifest has another alternative's changes, so the remedy needs the user's own file.
+        is_from_library = not invocation.source
+    if invocation.directory:
+        return run_in_directory(remedy.command, invocation.directory)
+    return remedy.command if is_from_library else ""
+
+
+def describe_missing_secrets(record: RunRecord) -> str:
+    """Says which values the manifest and the command lack, and how to supply them; empty if none."""
+    spec = copy.deepcopy(build_spec(record))
+    options = _list_file_options(record)
+    if options:
+        for section in find_user_code(spec):
+            for field in _CODE_FIELDS:
+                section.pop(field, None)
+    problem = describe_placeholder_problem(spec, from_secrets=())
+    sentences = [problem and f"{problem[0].upper()}{problem[1:]}."]
+    sentences.append(describe_masked_options([*options, *record.scenario_spec.invocation.options]))
+    return " ".join(filter(None, sentences))
+
+
+def describe_masked_options(arguments: Sequence[str]) -> str:
+    """Says which words of a command stand for secrets; empty if none do."""
+    words = ["VALUE"] if any(argument.endswith((": VALUE", "=VALUE")) for argument in arguments) else []
+    if any(PLACEHOLDER in argument for argument in arguments):
+        words.append(PLACEHOLDER)
+    return f"Secrets are not stored: replace {' and '.join(words)} in the command." if words else ""
+
+
+def _list_file_options(record: RunRecord) -> tuple[str, ...]:
+    """Returns the options that gave the load its files, if the manifest's own copy of them is not enough."""
+    options = record.scenario_spec.invocation.files
+    for section in find_user_code(record.spec):
+        code = {field: section.get(field) for field in _CODE_FIELDS}
+        if "--header" in options or describe_placeholder_problem(code, from_secrets=()):
+            return options
+    return ()
+
+
+def _has_copy_secret(record: RunRecord) -> bool:
+    """Returns whether the load takes the Secret that only the copy of a Compose file has."""
+    sections = find_user_code(record.spec)
+    return any({"name": COPY_SECRET} in (section.get("secrets") or ()) for section in sections)
 
 
 def _omit_container_values(node: Any, in_container: bool = False) -> Any:
@@ -100,14 +144,8 @@ def _omit_container_values(node: Any, in_container: bool = False) -> Any:
         elif in_container and field == "value":
             result[field] = PLACEHOLDER
         elif field == "set" and isinstance(value, list):
-            result[field] = [_omit_override_value(override) for override in value]
+            result[field] = list(map(omit_container_value, value))
         else:
             is_container = in_container or field in ("containers", "initContainers")
             result[field] = _omit_container_values(value, is_container)
     return result
-
-
-def _omit_override_value(override: str) -> str:
-    """Replaces the value of an override for a container with a placeholder. Leaves others unchanged."""
-    match = _CONTAINER_OVERRIDE.match(override)
-    return match[0] + PLACEHOLDER if match else override

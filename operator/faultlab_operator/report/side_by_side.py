@@ -110,6 +110,19 @@ def build_surrounding_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
     return [row for row in build_rows(columns, NOT_SET) if row.differs]
 
 
+def get_settings(verdict: VerdictDocument) -> dict[str, Any]:
+    """Returns the run's spec with the seed that was in effect, whether the spec chose it or the lab."""
+    return {**(verdict.settings or {}), "seed": verdict.seed}
+
+
+def describe_chance(differing: Sequence[Row]) -> str:
+    """Says that only chance tells runs apart whose setups differ in these rows; empty if more does."""
+    if any(row.name != "seed" for row in differing):
+        return ""
+    exception = ", apart from their seeds" if differing else ""
+    return f"The runs had the same settings{exception}: any difference is due to chance."
+
+
 def build_setting_rows(specs: Sequence[Any]) -> list[Row]:
     """Returns a row for each field in which the specs differ, by its path. Systems are matched by name."""
     columns = [dict(_flatten_settings(spec)) for spec in specs]
@@ -129,7 +142,7 @@ def build_setting_rows(specs: Sequence[Any]) -> list[Row]:
 def find_differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], list[Row]]:
     """Returns two lists: all rows in which the runs' setups differ, and the few of them that say most."""
     surroundings = build_surrounding_rows(verdicts)
-    settings = build_setting_rows([verdict.settings for verdict in verdicts])
+    settings = build_setting_rows(list(map(get_settings, verdicts)))
     significant = [row for row in settings if not row.name.startswith(_NOT_BRIEF)] or settings
     if len({verdict.scenario for verdict in verdicts}) > 1:
         # Their names say more than the many fields that only one of them has.

@@ -21,6 +21,7 @@ from faultlab.contract.run_files import (
     CONTAINERS_FILE,
     LEAD_FILE,
     LOGS_FILE,
+    REPEAT_FILE,
     RESPONSES_FILE,
     RUN_FILE,
     SECONDS_FILE,
@@ -52,6 +53,7 @@ LOCUST_FILES = {
 ARTIFACTS = (
     VERDICT_FILE,
     REPORT_FILE,
+    REPEAT_FILE,
     REPLAY_FILE,
     SECONDS_FILE,
     EVENTS_FILE,

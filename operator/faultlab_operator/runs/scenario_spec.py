@@ -171,6 +171,9 @@ class Invocation(msgspec.Struct, frozen=True, rename="camel"):
     sources: dict[str, tuple[str, ...]] = {}
     settings: tuple[str, ...] = msgspec.field(default=(), name="set")
     options: tuple[str, ...] = ()
+    files: tuple[str, ...] = ()
+    directory: str = ""
+    search: str = ""
     alternative: str | None = None
     ruled_out: tuple[str, ...] = ()
     side_effects: tuple[str, ...] = ()

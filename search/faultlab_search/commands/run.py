@@ -28,11 +28,14 @@ class ComposeRun(ComposeOptions):
         for scenario in scenarios:
             scenario["metadata"]["namespace"] = namespace
             scenario.update(with_copy_secret(scenario))
+            if (invocation := scenario["spec"].get("invocation") or {}).get("options"):
+                # Only the project shows which words of `--setup` are secrets.
+                invocation["options"] = [*command.target.arguments, *copy.public_options.arguments]
 
 
 def supply_run_headers(command: RunCommand, scenario: Document, stack: ExitStack) -> None:
     """Gives the scenario's load a Secret with the headers' values, which `stack` deletes."""
-    from faultlab_search.openapi.generator import supply_headers
+    from faultlab_search.openapi.generator import HEADERS_SECRET_PREFIX, mask_header_options, supply_headers
 
     target = command.target
     world = contexts.to_cluster_world(target.world)
@@ -40,4 +43,13 @@ def supply_run_headers(command: RunCommand, scenario: Document, stack: ExitStack
     namespace = choose_namespace(scenario, target.namespace, kube.namespace)
     request = replace(command.request, secrets=())
     request = stack.enter_context(supply_headers(kube, namespace, command.headers, request))
+    spec = scenario["spec"]
+    locustfile = spec["load"]["locustfile"]
+    # The manifest of an earlier run names that run's Secret, which is gone.
+    locustfile["secrets"] = [
+        source
+        for source in locustfile.get("secrets") or ()
+        if not source["name"].startswith(HEADERS_SECRET_PREFIX)
+    ]
+    spec.get("invocation", {}).get("files", []).extend(mask_header_options(command.headers))
     scenario.update(with_secrets(scenario, request.secrets, gets_locustfile=True))

@@ -10,9 +10,9 @@ from typing import Any, Final
 from rich.console import Console
 
 from faultlab.contract.labels import LOAD
+from faultlab.contract.run_files import COPY_SECRET
 from faultlab_cli.cluster.kube import ApiError, Document
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.secrets import COPY_SECRET
 from faultlab_kube.wire import delete_options
 from faultlab_operator.common.readiness import is_pod_ready
 from faultlab_search.compose.failures import Circumstances, Failure, FailureDetector, StartError

@@ -30,6 +30,7 @@ from faultlab_cli.validation.destination import choose_destination
 from faultlab_cli.world import contexts
 from faultlab_cli.world.images import prefetch
 from faultlab_operator.resources.duration import Duration
+from faultlab_operator.scenario.alternatives.commands import names_files
 from faultlab_search.find.continuation import (
     describe_continuation,
     open_folder,
@@ -50,6 +51,7 @@ from faultlab_search.find.summary import format_progress
 from faultlab_search.openapi.generator import (
     LoadGenerator,
     check_page,
+    mask_header_options,
     parse_headers,
     supply_headers,
 )
@@ -353,6 +355,7 @@ class FindCommand:
                     results.dropped_checks["accepted work"] = (
                         f"the audit cannot see how the jobs of {join_names(generator.unseen_jobs)} end"
                     )
+                self._record_call(results, runner, subject, request)
                 Search(
                     subject,
                     runner,
@@ -382,7 +385,7 @@ class FindCommand:
         results.elapsed_s = round(time.monotonic() - started, 1)
         output.save()
         output.write_report()
-        output.print_summary(self._list_run_options(subject, request))
+        output.print_summary()
         if self.output is not Format.table:
             print_document(results, self.output)
         if is_interrupted and not results.findings:
@@ -406,14 +409,21 @@ class FindCommand:
                 self._print(note)
                 generator.notes.append(note)
 
-    def _list_run_options(self, subject: Subject, request: RunRequest) -> list[str]:
-        """Returns the options with which `faultlab run` repeats a reproducer."""
-        options = replace(request, only=None).source[1:]
-        for name in parse_headers(self.headers):
-            options += ["--header", f"{name}: VALUE"]
-        for setting in select_repeated_settings(self.request.settings, subject.source.applied):
-            options += ["--set", setting]
-        return [*options, *self.repeat_options, *self.target.arguments]
+    def _record_call(
+        self, results: Results, runner: ClusterRunner, subject: Subject, request: RunRequest
+    ) -> None:
+        """Records the options with which `faultlab run` repeats a reproducer, or one of the search's runs."""
+        headers = mask_header_options(self.headers)
+        settings = select_repeated_settings(request.settings, subject.source.applied)
+        options = [*self.repeat_options, *self.target.arguments]
+        results.run_options = [*replace(request, only=None).source[1:], *headers]
+        for setting in settings:
+            results.run_options += ["--set", setting]
+        results.run_options += options
+        if names_files(results.run_options):
+            results.directory = str(Path.cwd())
+        files = [*request.file_options, *headers]
+        runner.invocation = {"options": options, "files": files, "set": settings, "search": results.name}
 
 
 def _use_generated_load(subject: Subject, request: RunRequest, left_out: Sequence[str]) -> Subject:

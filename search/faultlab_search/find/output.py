@@ -50,8 +50,6 @@ class Output:
         self._folder = folder
         self._console = console
         self._junit_file = junit_file
-        self._masked: dict[int, str] = {}
-        """Advice on how to supply a reproducer's masked secrets, by the finding's number."""
 
     def show_run(self, title: str, observation: Observation) -> None:
         """Prints a run's verdict, and the search's time."""
@@ -76,11 +74,14 @@ class Output:
         if reproducer is not None:
             finding = reproducer[0]
             scenario = mask_manifest(reproducer[1])
-            self._masked[finding.number] = describe_placeholder_problem(scenario["spec"])
+            finding.missing_secrets = describe_placeholder_problem(scenario["spec"])
             header = (
                 f"# Written by `faultlab find`. The check {finding.check} failed in a run of this Scenario.\n"
             )
             replace_file(self._folder / finding.scenario, (header + dump_scenarios([scenario])).encode())
+        for finding in self._results.findings:
+            file = str(self._folder / finding.scenario)
+            finding.command = shlex.join(["faultlab", "run", file, *self._results.run_options])
         content = msgspec.json.format(msgspec.json.encode(self._results))
         replace_file(self._folder / RESULTS_FILE, content + b"\n")
         self.write_junit()
@@ -101,8 +102,8 @@ class Output:
             self._junit_file.parent.mkdir(parents=True, exist_ok=True)
             self._junit_file.write_bytes(render_junit(self._results))
 
-    def print_summary(self, run_options: Sequence[str]) -> None:
-        """Prints the grids, what was not seen, and the findings. `run_options` are those of a reproducer."""
+    def print_summary(self) -> None:
+        """Prints the grids, what was not seen, and the findings."""
         results = self._results
         console = self._console
         for grid in _build_tables(results.experiments):
@@ -120,11 +121,10 @@ class Output:
                 heading = f"  {label}:".ljust(LABEL_WIDTH)
                 lines = textwrap.wrap(text, max(console.width - LABEL_WIDTH, 20), break_on_hyphens=False)
                 console.print(Text(heading + f"\n{'':{LABEL_WIDTH}}".join(lines)), soft_wrap=True)
-            command = shlex.join(["faultlab", "run", str(self._folder / finding.scenario), *run_options])
             report = self._folder / RUNS_FOLDER / finding.run / REPORT_FILE
-            console.print(f"  Repeat it:  {command}", soft_wrap=True, highlight=False)
+            console.print(f"  Repeat it:  {finding.command}", soft_wrap=True, highlight=False)
             console.print(f"  Report:     {report}", soft_wrap=True, highlight=False)
-            if problem := self._masked.get(finding.number):
+            if problem := finding.missing_secrets:
                 console.print(f"  Before it can run: {problem}", highlight=False)
         if results.stopped:
             console.print(Text(f"\nStopped early: {results.stopped}", "yellow"))

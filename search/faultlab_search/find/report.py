@@ -6,6 +6,8 @@ from urllib.parse import quote
 
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_operator.report.page import render_page
+from faultlab_operator.report.reproduce import describe_masked_options
+from faultlab_operator.scenario.alternatives.commands import format_run_command
 from faultlab_search.find import summary
 from faultlab_search.find.call_graph import Part, draw_call_graph
 from faultlab_search.find.results import Results
@@ -39,6 +41,8 @@ def render_report(results: Results) -> str:
         parts=parts,
         drawing=draw_call_graph(parts, links) if links else "",
         findings=[(finding, summary.describe_finding(finding)) for finding in results.findings],
+        format_command=lambda file: format_run_command(file, results.run_options, results.directory),
+        masked_options=describe_masked_options(results.run_options),
         grids=grids,
         combined=[result for result in results.experiments if result.is_combined and result.run],
         notes=[*summary.describe_gaps(results), *results.notes],

@@ -112,6 +112,10 @@ class Finding(msgspec.Struct, rename="camel"):
     """The error in the system's logs that most likely shows the cause."""
     exception: str | None = None
     """What the Locust file raised in the failed run, and where."""
+    command: str = ""
+    """The command that repeats it, in the folder in which the search was started."""
+    missing_secrets: str = ""
+    """Which masked values the reproducer needs before it can run, and how to supply them."""
 
 
 class Results(msgspec.Struct, rename="camel"):
@@ -145,6 +149,10 @@ class Results(msgspec.Struct, rename="camel"):
     """The first exception that the Locust file raised in any run, with its place."""
     fingerprints: dict[str, str] = {}
     """A digest of each part of the subject that `--continue` needs unchanged. Empty if not recorded."""
+    run_options: list[str] = []
+    """The options of `faultlab run` that a reproducer needs."""
+    directory: str = ""
+    """The folder in which the search was started, if those options name files."""
     format: int = FORMAT
 
     def add_note(self, note: str) -> None:

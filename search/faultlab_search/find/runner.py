@@ -9,6 +9,7 @@ from typing import Final
 from rich.console import Console
 
 from faultlab.text import join_names
+from faultlab_cli.alternatives.variants import record_invocation
 from faultlab_cli.cluster.kube import ApiError, Document, Kube
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.preflight import prepare
@@ -55,6 +56,8 @@ class ClusterRunner:
         self._console = console
         self._show_progress = show_progress
         self._open_page = open_page
+        self.invocation: Document = {"options": (), "files": ()}
+        """What each run records of the search's call, for the commands and the link in its report."""
         self._latest: list[RunningScenario] = []
         """The last two runs. The earlier one's Scenario exists until the later one has replaced it."""
         numbers = [run.name.partition("-")[0] for run in folder.glob(f"{RUNS_FOLDER}/*")]
@@ -96,6 +99,8 @@ class ClusterRunner:
         self._count += 1
         folder = self._folder / RUNS_FOLDER / f"{self._count:02}-{label}"
         title = scenario["spec"]["title"]
+        scenario = {**scenario, "spec": {**scenario["spec"]}}
+        record_invocation(scenario["spec"], self.invocation)
         is_first = not self._latest
         # The same page shows all runs, so only the first one announces it.
         running = RunningScenario(

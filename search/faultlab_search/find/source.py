@@ -174,6 +174,7 @@ def _add_example_fault(spec: Document) -> Document:
 def apply_options(written: Document, request: RunRequest, notes: Sequence[str]) -> Source:
     """Returns the Scenario as written, and with `--set`, `--locustfile` and the like. Raises CliError."""
     applied = apply_request(copy.deepcopy(written), request).document
+    applied["spec"].pop("invocation", None)  # Each run gets the search's own.
     if applied["spec"].get("nemesis"):
         raise CliError("--set nemesis: find chooses the faults, so leave it out")
     if not applied["spec"].get("load") and len(list_comparisons(applied["spec"])) != 1:

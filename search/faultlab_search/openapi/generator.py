@@ -37,6 +37,8 @@ from faultlab_search.openapi.safety import Reason, describe_left_out
 from faultlab_search.openapi.service import Service
 from faultlab_search.openapi.trial import Trial
 
+HEADERS_SECRET_PREFIX = "find-headers-"
+
 
 def check_page(path: str) -> None:
     """Raises CliError unless the value of `--path` is a plain path, with or without a query."""
@@ -54,6 +56,14 @@ def parse_headers(options: Sequence[str]) -> dict[str, str]:
             raise CliError("--header: expected 'NAME: VALUE' on one line, in at most 8 KiB of ASCII")
         headers[match[1]] = match[2]
     return headers
+
+
+def mask_header_options(options: Sequence[str]) -> list[str]:
+    """Returns the arguments `--header` with the word VALUE in place of each value."""
+    arguments = []
+    for name in parse_headers(options):
+        arguments += ["--header", f"{name}: VALUE"]
+    return arguments
 
 
 @contextlib.contextmanager
@@ -94,7 +104,7 @@ def supply_headers(
     if not headers:
         yield request
         return
-    name = f"find-headers-{secrets.token_hex(4)}"
+    name = HEADERS_SECRET_PREFIX + secrets.token_hex(4)
     path = f"/api/v1/namespaces/{namespace}/secrets"
     secret = {
         "apiVersion": "v1",

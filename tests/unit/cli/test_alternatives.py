@@ -182,9 +182,11 @@ def test_a_pipe_is_not_read_a_second_time_for_another_scenario() -> None:
     assert remedy.command == "faultlab run cap-raft"
 
 
-def test_a_scenario_without_alternatives_is_sent_as_written() -> None:
+def test_a_scenario_without_alternatives_is_sent_as_written_with_its_options() -> None:
     request = RunRequest(written("a.yaml", alternatives=None), options=("-n", "mine"))
-    assert apply_request(request.load()[0], request).document == request.load()[0]
+    sent = apply_request(request.load()[0], request).document
+    assert sent["spec"].pop("invocation") == {"options": ["-n", "mine"]}
+    assert sent == request.load()[0]
 
 
 def test_arguments_that_cannot_be_recorded_give_no_command_rather_than_a_wrong_one() -> None:

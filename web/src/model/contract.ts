@@ -124,6 +124,7 @@ export interface Summary {
   title: string;
   tone: "held" | "shown" | "prevented" | "broken" | "unproven";
   happened: string;
+  settings?: string[];
   cause?: string;
   remarks?: string[];
   why?: string;

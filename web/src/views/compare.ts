@@ -39,14 +39,17 @@ function drawTable(caption: string, rows: readonly (readonly string[])[]): HTMLE
 
 const toRow = (difference: Difference): string[] => [difference.name, difference.before, difference.after];
 
+/** Puts a run's label above its picture, since the systems of two runs usually have the same name. */
+export const drawLabelledPicture = (view: View, label: string): HTMLElement => el("div", { class: "labelled" }, el("h3", {}, label), view.systems);
+
 /** Creates and starts two views that share a time axis and a player. `since` names the event from which the axis counts. */
-export function createAlignedViews(changes: readonly Change[][], titles: readonly string[]): { views: [View, View]; since: string } {
+export function createAlignedViews(changes: readonly Change[][], titles: readonly string[], labels: readonly string[] = RUN_LABELS): { views: [View, View]; since: string } {
   const { zeros, since } = findOrigins(changes);
   const [zero = 0] = zeros;
   const views: View[] = [];
   for (const [index, runChanges] of changes.entries()) {
     const view = new View(false, () => undefined, views[0]?.player);
-    view.setLabel(RUN_LABELS[index] ?? "", titles[index] ?? "");
+    view.setLabel(labels[index] ?? "", titles[index] ?? "");
     view.load(shiftTimes<readonly Change[]>(runChanges, zero - (zeros[index] as number)));
     view.timeline.getZeroMs = () => zero;
     view.timeline.fixedGutter = true;
@@ -76,13 +79,14 @@ export async function drawComparison(uids: readonly [string, string]): Promise<H
   const { views: [first, second], since } = createAlignedViews(changes, titles);
   return el("main", { class: "compared" },
     first.timeline.root, second.timeline.root,
-    el("div", { class: "stage" }, el("div", { class: "pair" }, first.systems, second.systems)),
+    el("div", { class: "stage" }, el("div", { class: "pair" }, drawLabelledPicture(first, RUN_LABELS[0]), drawLabelledPicture(second, RUN_LABELS[1]))),
     el("div", { class: "side" },
       el("section", { class: "card differences" }, el("h2", {}, "What differs"),
         drawTable("Results", listResults(runs[0] as PastRun).map(([name, value], row) => [name, value, listResults(runs[1] as PastRun)[row]?.[1] ?? ""])),
         settings.length > 0 && settings.length <= MAX_LISTED_SETTINGS && drawTable("Settings", settings.map(toRow)),
         settings.length > MAX_LISTED_SETTINGS && el("details", {}, el("summary", {}, `${settings.length} settings`), drawTable("Settings", settings.map(toRow))),
-        !settings.length && el("p", {}, "Both ran with the same settings: what differs is chance."),
+        settings.every(({ name }) => name === "seed") &&
+          el("p", {}, `Both ran with the same settings${settings.length ? ", apart from their seeds" : ""}: what differs is chance.`),
         el("p", { class: "legend" }, `The time axis counts from the moment when ${since}.`)),
       first.story.root, second.story.root));
 }

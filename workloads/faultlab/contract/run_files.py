@@ -4,8 +4,12 @@ from typing import Final
 
 RUN_FILE: Final = "run.json"
 VERDICT_FILE: Final = "verdict.json"
+REPEAT_FILE: Final = "repeat.yaml"
 SECONDS_FILE: Final = "seconds.csv"
 CONTAINERS_FILE: Final = "containers.json"
 LOGS_FILE: Final = "logs.json"
 RESPONSES_FILE: Final = "responses.json"
 LEAD_FILE: Final = "lead.json"
+
+COPY_SECRET: Final = "compose-masked-values"
+"""The Secret that lists the secret values of a Compose file's copy."""

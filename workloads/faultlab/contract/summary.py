@@ -84,5 +84,7 @@ class Summary(msgspec.Struct, frozen=True, rename="camel"):
 
     The report's tiles are the first six.
     """
+    settings: tuple[str, ...] = ()
+    """The run's `--set` values, each as FIELD=VALUE. Views show them after `happened`."""
     remarks_in_checks: tuple[str, ...] = ()
     """The `remarks` whose facts are also in a check's message. A view that shows both leaves these out."""

@@ -2474,10 +2474,10 @@ spec:
                 type: string
                 description: A sentence that says why no alternative prevents an expected anomaly.
               invocation:
-                description: 'How `faultlab run` was called, which it fills in itself. The commands that
-                  a verdict recommends are
+                description: 'How `faultlab run` was called, which it fills in itself. The commands of
+                  a verdict and a report
 
-                  made from this.'
+                  are made from this.'
                 properties:
                   source:
                     default: []
@@ -2489,12 +2489,28 @@ spec:
                     type: array
                   options:
                     default: []
-                    description: Those that chose the world and namespace.
+                    description: Those that chose the world, the namespace and a Compose file.
                     items:
                       maxLength: 4096
                       type: string
                     maxItems: 64
                     type: array
+                  files:
+                    default: []
+                    description: Those that gave the load its files, such as --locustfile.
+                    items:
+                      maxLength: 4096
+                      type: string
+                    maxItems: 64
+                    type: array
+                  directory:
+                    maxLength: 4096
+                    type: string
+                    description: The working directory, if an argument names a file.
+                  search:
+                    maxLength: 100
+                    type: string
+                    description: The name of the search that this run belongs to.
                   set:
                     default: []
                     description: The values of --set, without the alternative's own.

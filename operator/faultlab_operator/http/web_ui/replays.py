@@ -95,9 +95,10 @@ def _compare_settings(before: Path, after: Path) -> Differences:
     """Returns the settings that differ between the verdicts in two runs' directories."""
     # Imported late to keep the report renderer out of start-up.
     from faultlab_operator.report.comparison import compare_settings
+    from faultlab_operator.report.side_by_side import get_settings
 
     verdicts = read_verdict(before), read_verdict(after)
-    changes = compare_settings(*(None if verdict is None else verdict.settings for verdict in verdicts))
+    changes = compare_settings(*(None if verdict is None else get_settings(verdict) for verdict in verdicts))
     return Differences(tuple(Difference(change.name, change.before, change.after) for change in changes))
 
 

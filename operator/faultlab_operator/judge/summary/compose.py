@@ -23,6 +23,7 @@ from faultlab_operator.judge.summary.blame import (
 )
 from faultlab_operator.judge.summary.outcome import choose_tone, describe_outcome, is_demonstrated_anomaly
 from faultlab_operator.judge.summary.remedies import find_remedies
+from faultlab_operator.judge.summary.settings import list_settings
 from faultlab_operator.judge.windows import list_begun_faults
 from faultlab_operator.runs.scenario_spec import RecordedSpec
 
@@ -64,6 +65,7 @@ def compose_summary(
         remedies=advice,
         no_remedy=no_remedy,
         figures=tuple(figures),
+        settings=list_settings(spec),
         remarks_in_checks=tuple(remark for remark in remarks if remark in measured),
     )
 

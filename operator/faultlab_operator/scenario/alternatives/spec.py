@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Final
 from pydantic import Field
 
 from faultlab_operator.resources.base import DNS_LABEL, Model, Rule, pattern_field
-from faultlab_operator.scenario.alternatives.limits import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS
+from faultlab_operator.scenario.alternatives.commands import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS
 from faultlab_operator.scenario.expectation import AnomalyName, CheckName
 
 MAX_ALTERNATIVES: Final = 8
@@ -70,13 +70,24 @@ class Alternative(Model):
 
 
 class Invocation(Model):
-    """How `faultlab run` was called, which it fills in itself. The commands that a verdict recommends are
-    made from this."""
+    """How `faultlab run` was called, which it fills in itself. The commands of a verdict and a report
+    are made from this."""
 
     source: Arguments = Field(
         default_factory=list, description="The arguments that named the scenario, such as a file and --only."
     )
-    options: Arguments = Field(default_factory=list, description="Those that chose the world and namespace.")
+    options: Arguments = Field(
+        default_factory=list, description="Those that chose the world, the namespace and a Compose file."
+    )
+    files: Arguments = Field(
+        default_factory=list, description="Those that gave the load its files, such as --locustfile."
+    )
+    directory: Annotated[str, Field(max_length=MAX_ARGUMENT_LENGTH)] | None = Field(
+        default=None, description="The working directory, if an argument names a file."
+    )
+    search: Annotated[str, Field(max_length=100)] | None = Field(
+        default=None, description="The name of the search that this run belongs to."
+    )
     settings: Arguments = Field(
         default_factory=list, alias="set", description="The values of --set, without the alternative's own."
     )

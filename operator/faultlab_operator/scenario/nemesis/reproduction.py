@@ -4,13 +4,11 @@ import math
 from collections.abc import Sequence
 from typing import Any, Final
 
-import yaml
-
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.duration import Duration
+from faultlab_operator.runs.manifest import build_spec, format_scenario
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.scenario.nemesis.replay_targets import ReplayTargets
 from faultlab_operator.scenario.resource import MAX_FAULTS
@@ -39,13 +37,10 @@ def build_reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None
         return None
     failed = [check for check in verdict.checks if check.result == "fail"]
     check = next((candidate for candidate in failed if candidate.evidence), failed[0])
-    systems = record.spec.get("systems") or []
     spec = {
-        **record.spec,
+        **build_spec(record),
         "title": f"The faults under which {record.scenario} failed",
         "description": f"{check.name}: {check.message}"[:4096],
-        "systems": systems[: len(systems) - len(record.existing)],  # The record lists existing ones last.
-        "seed": record.seed,
     }
     timeline = _build_timeline(record, has_one_leader=verdict.leader_title == "leader")
     further_rounds = sum(entry.rounds - 1 for entry in record.scenario_spec.timeline)
@@ -55,17 +50,7 @@ def build_reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None
         header = _WITH_TIMELINE
         del spec["nemesis"]
         spec |= {"timeline": timeline, "timeout": _choose_timeout(spec.get("timeout") or "3m", timeline)}
-    metadata = {"name": f"{record.scenario[:38].rstrip('-.')}-replay"}
-    manifest = {"apiVersion": API_VERSION, "kind": "Scenario", "metadata": metadata, "spec": spec}
-    return header + yaml.dump(
-        manifest, Dumper=_WithoutAnchors, sort_keys=False, allow_unicode=True, width=100
-    )
-
-
-class _WithoutAnchors(yaml.SafeDumper):
-    def ignore_aliases(self, _data: Any) -> bool:
-        """Makes the dumper write repeated values in full, without YAML anchors."""
-        return True
+    return header + format_scenario(f"{record.scenario[:38].rstrip('-.')}-replay", spec)
 
 
 def _build_timeline(record: RunRecord, *, has_one_leader: bool) -> list[dict[str, Any]]:

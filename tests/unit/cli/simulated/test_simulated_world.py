@@ -114,7 +114,8 @@ def test_a_scenario_passes_with_the_files_of_the_other_worlds(simulated: Path) -
     }
     names = {path.name for path in simulated.iterdir()}
     assert names == {
-        "verdict.json", "report.html", "seconds.csv", "events.ndjson", "history.ndjson", "run.json",
+        "verdict.json", "report.html", "repeat.yaml", "seconds.csv", "events.ndjson", "history.ndjson",
+        "run.json",
     }  # fmt: skip
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from markupsafe import escape
 
 from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
@@ -74,7 +75,9 @@ def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> N
     assert len(set(positions)) == 1
     assert "4,321 ms" in page
     assert "same settings" in page
-    assert page.count('<script type="text/plain" data-title="') == 2
+    titles = re.findall(r'<script type="text/plain" data-label="(\w+)" data-title="([\w-]+)', page)
+    assert titles == [("before", before.verdict.scenario), ("after", after.verdict.scenario)]
+    assert page.count(str(escape(after.verdict.story[0]))) == 2
     assert "data-title" not in render_comparison(before, after._replace(changes=()))
 
 

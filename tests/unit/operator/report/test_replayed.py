@@ -96,8 +96,8 @@ def test_an_hour_of_faults_stays_within_two_megabytes(tmp_path: Path) -> None:
         asked = Event(10_000 + second, "invoke", "append", "long", [second], second * S)
         made.history += [asked, msgspec.structs.replace(asked, type="ok", time=asked.time + MS)]
     long = load_run(made.write(tmp_path))
-    settings = {"systems": [{"kind": "ConfigMap", "spec": {"text": "x <&> " * 200_000}}]}
-    page = render_report(long, msgspec.structs.replace(verdict, settings=settings), many(HOUR_S * 8))
+    long.record.spec["systems"].append({"kind": "ConfigMap", "spec": {"text": "x <&> " * 200_000}})
+    page = render_report(long, verdict, many(HOUR_S * 8))
     assert "too long for this file" in page
     assert MAX_BYTES // 2 < len(page.encode()) < MAX_BYTES
 
@@ -105,7 +105,7 @@ def test_an_hour_of_faults_stays_within_two_megabytes(tmp_path: Path) -> None:
 def test_the_manifest_and_the_command_repeat_the_run(tmp_path: Path) -> None:
     run, verdict = judged(tmp_path)
     page = render_report(run, verdict)
-    assert "<pre>faultlab run raft-leader-partition.yaml -n faultlab</pre>" in page
+    assert "<pre>faultlab run repeat.yaml -n faultlab</pre>" in page
     (text,) = re.findall(r"<pre>(apiVersion.*?)</pre>", page, re.DOTALL)
     manifest = yaml.safe_load(text)
     assert {key: value for key, value in manifest["spec"].items() if key != "seed"} == run.record.spec

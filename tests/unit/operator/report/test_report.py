@@ -75,15 +75,6 @@ def test_the_failover_time_is_in_the_outcome_and_one_tile_only(tmp_path: Path) -
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("world", "has_kubectl"), [("kubernetes", True), ("embedded", False)])
-def test_a_run_on_a_cluster_is_repeated_with_kubectl(tmp_path: Path, world: str, has_kubectl: bool) -> None:
-    run = load_run(sample().write(tmp_path))
-    verdict = msgspec.structs.replace(judge(run, run_faultlab_checker, time.monotonic() + 20), world=world)
-    command = f"kubectl replace --force -n {verdict.namespace} -f {verdict.scenario}.yaml"
-    assert (command in render_report(run, verdict)) == has_kubectl
-
-
-@pytest.mark.slow
 def test_report_is_one_file_that_fetches_nothing(tmp_path: Path) -> None:
     page = rendered(sample(), tmp_path)
     tags = Tags()

@@ -61,7 +61,8 @@ async def test_a_run_ends_with_a_verdict_its_files_and_a_clean_namespace(tmp_pat
     assert {"faultlab", "python", "kernel", "kubernetes", "locust"} <= set(document.versions)
     assert "<!doctype html>" in (directory / "report.html").read_text()
     assert status["artifacts"] == [
-        "verdict.json", "report.html", "seconds.csv", "events.ndjson", "history.ndjson", "run.json",
+        "verdict.json", "report.html", "repeat.yaml", "seconds.csv", "events.ndjson", "history.ndjson",
+        "run.json",
         "containers.json", "locust.html", "locust-requests.csv",
     ]  # fmt: skip
     assert (directory / "locust-requests.csv").read_text() == "stats/requests/csv"

@@ -51,7 +51,7 @@ def summarize(lab):
     """Returns the search's summary, and the messages of its red test cases."""
     lab.console.export_text()
     lab.output.save()
-    lab.output.print_summary([])
+    lab.output.print_summary()
     return lab.console.export_text(), read_red_cases(lab)
 
 

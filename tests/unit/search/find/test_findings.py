@@ -62,7 +62,7 @@ def test_a_starved_check_leaves_a_run_inconclusive_only_if_the_user_wrote_it(tmp
     own = [{"check": "errorRate", "during": "fault", "endpoint": HEALTH, "atMost": "0"}] * is_own
     lab = Lab(tmp_path, lambda spec: STARVED if has_fault(spec, "oneWay", "database") else INDEPENDENT)
     lab.search(make_shop(expect=own), 300)
-    lab.output.print_summary([])
+    lab.output.print_summary()
     assert lab.get_outcome("loseResponse", "web → database") == ("inconclusive" if is_own else "survived")
     text = lab.console.export_text()
     assert (["loseResponse", "✔?"] in [line.split()[:2] for line in text.splitlines()]) != is_own

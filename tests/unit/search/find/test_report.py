@@ -33,6 +33,20 @@ def test_the_report_leads_to_each_run_and_reproducer():
     assert 'id="finding-1"' in body
 
 
+def test_a_finding_has_its_command_unless_an_older_search_recorded_none():
+    results = make_results()
+    assert "<pre>" not in render_report(results).partition("<script>")[0]
+    results.findings[0].command = "faultlab run results/shop/found-1.yaml -n shop"
+    results.run_options = ["-n", "shop"]
+    assert "<pre>faultlab run found-1.yaml -n shop</pre>" in render_report(results)
+
+
+def test_each_row_of_the_grid_says_in_words_what_it_does():
+    results = make_results()
+    results.experiments[1].title = "Kill a pod of web"
+    assert re.search('<th scope="row">kill<span[^>]*>Kill a pod of web<', render_report(results))
+
+
 def test_a_finding_marks_its_link_and_a_partly_tried_workload_is_not_green():
     drawing = read_drawing(make_results())
     assert [mark.findtext("title") for mark in drawing.iter("a")] == ["Finding 1: web → cache"]

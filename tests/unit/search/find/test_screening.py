@@ -68,7 +68,7 @@ def test_a_suspect_is_shown_and_confirmed_in_full_before_the_next_fault(tmp_path
     assert (is_short(full), get_length_s(full["timeline"]), "warmUp" in full) == (False, 9, False)
     progress = lab.console.export_text()
     assert progress.index("Suspected: restarts broke") < progress.index("Cut off")
-    lab.output.print_summary([])
+    lab.output.print_summary()
     assert_mentions(
         lab.console.export_text(), "did not kill it", "terminating connection", "load.py:7", "liveness probe"
     )

@@ -445,7 +445,7 @@ def test_a_reproducer_has_no_secret_of_its_manifest(tmp_path):
     subject.source.written["spec"]["load"]["locustfile"] = {"env": {"DB_PASSWORD": "hunter2-hunter2"}}
     lab = Lab(tmp_path, lambda spec: fail("audit") if spec["timeline"] else PASS)
     lab.search(subject, 100)
-    lab.output.print_summary([])
+    lab.output.print_summary()
     assert "hunter2" not in (tmp_path / "found-1.yaml").read_text()
     assert_mentions(lab.console.export_text(), "DB_PASSWORD", absent="hunter2")
 
@@ -458,7 +458,9 @@ def test_the_summary_and_junit_show_what_was_survived_failed_and_not_tested(tmp_
 
     lab = Lab(tmp_path, behave)
     lab.search(make_store(), 190)
-    lab.output.print_summary(["--client", "client.py"])
+    lab.results.run_options = ["--client", "client.py"]
+    lab.output.save()
+    lab.output.print_summary()
     lab.output.write_junit()
     text = lab.console.export_text()
     rows = [line.split() for line in text.splitlines()]
