@@ -29,6 +29,9 @@ export function svg<T extends keyof SVGElementTagNameMap>(
   return element;
 }
 
+/** Draws a sentence of the lab, in which backticks enclose code. */
+export const drawSentence = (text: string): (Node | string)[] => text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? el("code", {}, part) : part));
+
 /** Sets an attribute, or removes it for null, undefined and false. It writes only changes, so screen readers announce nothing else. */
 export function setAttribute(element: Element, name: string, value: string | number | boolean | null | undefined): void {
   if (value === null || value === undefined || value === false) {

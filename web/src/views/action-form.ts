@@ -3,7 +3,7 @@
 import type { Action, Answer, Done, Fault, Order } from "../model/contract.ts";
 import { formatDuration } from "../model/format.ts";
 import { addSessionKey } from "../model/session.ts";
-import { el, setAttribute, setText } from "../ui/dom.ts";
+import { drawSentence, el, setAttribute, setText } from "../ui/dom.ts";
 import { FollowedFaults } from "./followed-faults.ts";
 import type { View } from "./view.ts";
 
@@ -157,7 +157,7 @@ export class Form {
   #show(status: string, done?: Done): void {
     const equivalent = done?.command || done?.yaml || "";
     this.#status.classList.remove("failed");
-    setText(this.#status, status);
+    this.#status.replaceChildren(...drawSentence(status));
     setText(this.#yaml, equivalent);
     setText(this.#copyButton, done?.command ? "Copy the command" : "Copy the YAML");
     this.#yaml.hidden = this.#copyButton.hidden = !equivalent;

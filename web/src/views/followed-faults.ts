@@ -4,7 +4,7 @@ import type { Fault } from "../model/contract.ts";
 import { describeFault } from "../model/faults.ts";
 import { humanize } from "../model/format.ts";
 import type { State } from "../model/state.ts";
-import { el, renderIfChanged } from "../ui/dom.ts";
+import { drawSentence, el, renderIfChanged } from "../ui/dom.ts";
 
 type Phase = NonNullable<Fault["phase"]> | "deleted";
 
@@ -53,6 +53,6 @@ export class FollowedFaults {
     for (const [id] of ended.slice(0, -MAX_ENDED)) this.#entries.delete(id);
     const entries = [...this.#entries.values()];
     renderIfChanged(this.root, JSON.stringify(entries), () =>
-      entries.map(({ phase, name, note }) => el("li", { class: phase }, el("b", {}, `${PHASE_LABELS[phase]}: `), name, el("small", {}, note))));
+      entries.map(({ phase, name, note }) => el("li", { class: phase }, el("b", {}, `${PHASE_LABELS[phase]}: `), name, el("small", {}, ...drawSentence(note)))));
   }
 }

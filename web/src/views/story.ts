@@ -2,7 +2,7 @@
 
 import { HINT, showCausalOrder } from "./causality.ts";
 import type { Mark, Run } from "../model/contract.ts";
-import { el, setAttribute, setText, renderIfChanged } from "../ui/dom.ts";
+import { drawSentence, el, setAttribute, setText, renderIfChanged } from "../ui/dom.ts";
 import { listRecentEvents } from "../model/event-log.ts";
 import type { History } from "../model/history.ts";
 import { drawSummary, drawVerdictBadge } from "./summary.ts";
@@ -62,7 +62,7 @@ export class Story {
     this.#marks = marks;
     this.#hint.hidden = !recent.find((mark) => mark.member)?.clocks;
     const drawMessage = (mark: Mark): HTMLElement => {
-      const text = el("span", {}, prefixNamespace(mark.message, mark.of, this.showsNamespaces));
+      const text = el("span", {}, ...drawSentence(prefixNamespace(mark.message, mark.of, this.showsNamespaces)));
       const click = (): void => showCausalOrder(mark, () => this.#marks, (ms) => formatTime(ms, zeroMs, 3));
       return mark.clocks ? el("button", { type: "button", class: "event", "aria-haspopup": "dialog", click }, text) : text;
     };

@@ -5,7 +5,7 @@ import { compareNames, formatNumber, formatTime } from "../../model/format.ts";
 import { concernsSystem } from "../../model/machines.ts";
 import { getEdges } from "../../model/geometry.ts";
 import { getFaultEndMs } from "../../timeline/lanes.ts";
-import { el, svg } from "../../ui/dom.ts";
+import { drawSentence, el, svg } from "../../ui/dom.ts";
 import type { Scene } from "../picture.ts";
 import { findStretches, labelAction, listActions, listSamples } from "./model.ts";
 import type { Sample } from "./model.ts";
@@ -83,6 +83,6 @@ export function drawLoadChart(scene: Scene<unknown>): HTMLElement[] {
     el("p", { class: "legend" }, el("b", {}, "Operations per second"), el("span", { class: "sign tone-main" }, "served"),
       el("span", { class: "sign tone-bad" }, "refused"), loads.some((load) => load.capacity) && el("span", { class: "sign sign-dashed tone-plain" }, "the node's capacity")),
     ...actions.slice(-MAX_EXPLAINED_ACTIONS).map((mark) =>
-      el("p", { class: "mitigation" }, el("b", {}, `${formatTime(mark.atMs, zeroMs)}, mitigator ${labelAction(mark)}: `), String(mark.facts?.description ?? mark.message))),
+      el("p", { class: "mitigation" }, el("b", {}, `${formatTime(mark.atMs, zeroMs)}, mitigator ${labelAction(mark)}: `), ...drawSentence(String(mark.facts?.description ?? mark.message)))),
   ];
 }

@@ -14,7 +14,7 @@ import yaml
 from faultlab.contract.labels import CHAOS
 from faultlab.contract.web_ui import TOKEN_HEADER, ActionList, Done
 from faultlab.contract.web_ui import Lab as Observed
-from faultlab_operator.errors import LeadershipLost, Refused
+from faultlab_operator.errors import LeadershipLost, NotFound, Refused
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.http.server import start
 
@@ -33,6 +33,7 @@ class FakeKube:
         self.patched: list[tuple[Any, ...]] = []
         self.deleted: list[tuple[str, ...]] = []
         self.refuses = False
+        self.finds_nothing = False
         self.loses_the_lock = 0
 
     async def create(self, obj: dict[str, Any]) -> dict[str, Any]:
@@ -46,6 +47,8 @@ class FakeKube:
 
     async def patch(self, *given: Any) -> None:
         self.patched.append(given)
+        if self.finds_nothing:
+            raise NotFound(404, "NotFound", "it was deleted")
 
     async def delete(self, *key: str) -> bool:
         self.deleted.append(key)
@@ -277,6 +280,22 @@ async def test_heal_all_asks_it_of_each_fault_that_is_active(
     reply = await done(page, action="heal")
     assert [patch[:3] for patch in kube.patched] == [("ClockFault", "lab", "stands")]
     assert reply.yaml == "# kubectl annotate clockfault stands -n lab faultlab.dev/heal=now\n"
+
+
+async def test_healing_cancels_the_next_round_and_goes_on_past_a_deleted_fault(
+    page: aiohttp.ClientSession, kube: FakeKube, lab: Lab
+) -> None:
+    spec = {"mode": "one", "jump": "1h", "duration": "5s"}
+    ended = dict.fromkeys(("injectedAt", "healedAt", "healVerifiedAt"), "2026-06-01T00:00:00Z")
+    for name, more, status in (
+        ("active", {}, {"injectedAt": "2026-06-01T00:00:00Z"}),
+        ("recurs", {"schedule": "@hourly"}, {**ended, "round": 1}),
+    ):
+        metadata = {"name": name, "namespace": "lab", "uid": name, "resourceVersion": "1"}
+        lab.cache.put({"kind": "ClockFault", "metadata": metadata, "spec": spec | more, "status": status})
+    kube.finds_nothing = True
+    await done(page, action="heal")
+    assert [patch[2] for patch in kube.patched] == ["recurs", "active"]
 
 
 @pytest.mark.parametrize(

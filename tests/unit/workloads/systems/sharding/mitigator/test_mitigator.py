@@ -200,6 +200,7 @@ def test_all_goes_back_to_normal_when_the_heat_has_gone():
     store.run(REVERSAL_WINDOW_S + 10)
     assert store.map.rules == ()
     assert store.decisions[-1][1].spot is None
+    assert_mentions(store.decisions[-1][1].explanation, "cache", "dropped")
     assert store.reversals(REVERSAL_WINDOW_S) == []
 
 
