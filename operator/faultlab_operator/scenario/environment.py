@@ -171,6 +171,8 @@ class Observation:
     """Why the scenario cannot run as written. None until the dry run has been made."""
     load: ObservedLoad = ObservedLoad()
     faults: dict[str, ObservedFault] = field(default_factory=dict)
+    change_errors: dict[Key, str] = field(default_factory=dict)
+    """Why the latest attempt to change a system or the LoadTest failed, if it did."""
     seed: int = 0
     """The run's seed, from which its faults are planned."""
     lead_s: float = 0.0

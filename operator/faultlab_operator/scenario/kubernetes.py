@@ -6,6 +6,7 @@ It observes the operator's cache and hubs, and acts by its client.
 import asyncio
 import contextlib
 import logging
+from collections.abc import Awaitable
 from dataclasses import replace
 
 from faultlab.contract.labels import SCENARIO, SYSTEM_KIND, SYSTEM_NAME
@@ -137,6 +138,7 @@ class KubernetesEnvironment:
             refusals=run.refusals,
             load=load,
             faults={**faults, **observation.observe_deleted_faults(scenario, faults)},
+            change_errors=dict(run.change_errors),
             seed=self._seed,
             # A load that may stop by itself would leave such a fault never injected.
             lead_s=0.0 if scenario.spec.load and scenario.spec.load.stop else FAULT_LEAD_S,
@@ -218,9 +220,10 @@ class KubernetesEnvironment:
                 await self._check_recovery(index)
             case ChangeSystem(key, changed):
                 change = self._change_workload if is_plain(key.kind) else self._change
-                await change(key, changed)
+                await self._attempt_change(key, change(key, changed))
             case ChangeLoad(changed):
-                await self._change_load(changed)
+                key = Key("LoadTest", self._namespace, get_load_name(self._scenario))
+                await self._attempt_change(key, self._change_load(key, changed))
             case HealFault(name):
                 await self._heal(name)
             case FinishLoad():
@@ -345,9 +348,17 @@ class KubernetesEnvironment:
             patch["metadata"]["uid"] = obj["metadata"]["uid"]
             await self._services.kube.patch(*key, patch)
 
-    async def _change_load(self, applied: int) -> None:
+    async def _attempt_change(self, key: Key, change: Awaitable[None]) -> None:
+        """Awaits a change, and remembers why the API server refused it. The change is retried anyway."""
+        try:
+            await change
+        except KubeError as error:
+            self._run.change_errors[key] = error.server_message
+            raise
+        self._run.change_errors.pop(key, None)
+
+    async def _change_load(self, key: Key, applied: int) -> None:
         """Patches the scenario's LoadTest with the next change after the `applied` ones."""
-        key = Key("LoadTest", self._namespace, get_load_name(self._scenario))
         obj = self._services.cache.get(*key)
         if obj is not None and classify_ownership(obj, self._scenario, self._services.cache) == "ours":
             patch = build_load_patch(self._scenario.spec, applied)

@@ -678,6 +678,8 @@ def _plan_changes(context: _Context, elapsed_s: float, waits: list[float]) -> tu
             waits.append(due_in)
         elif context.observed.load.status is not None:  # A restarted operator does not know how far it is.
             actions.append(ChangeLoad(applied))
+    for key, error in context.observed.change_errors.items():
+        unchanged = unchanged and f"the {key.kind} {key.name} could not be changed: {error}"
     return actions, unchanged
 
 

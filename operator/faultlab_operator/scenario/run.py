@@ -135,6 +135,8 @@ class OngoingRun:
         """The API server's version. Empty until it has been fetched."""
         self.history_refused = ""
         """Why the history is permanently unavailable; otherwise empty."""
+        self.change_errors: dict[Key, str] = {}
+        """See `Observation.change_errors`."""
         self.plain: dict[Key, PlainObject] = {}
         """The scenario's objects of Kubernetes' own kinds, as last looked up."""
         self.refusals: tuple[str, ...] | None = None

@@ -4,11 +4,12 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from faultlab_operator.core import Key
+from faultlab_operator.errors import KubeError
 from faultlab_operator.faults.partition.resource import NetworkPartition
 from faultlab_operator.faults.state import HEAL_NOW
 from faultlab_operator.scenario.environment import ApplySystem, ChangeSystem, CreateFault, HealFault
@@ -44,8 +45,11 @@ def make_scenario(uid: str = "one", **changes: Any) -> Scenario:
     return Scenario(metadata={"name": "run", "namespace": NAMESPACE, "uid": uid}, spec=spec(**changes))
 
 
-def make_environment(lab: Lab, **changes: Any) -> KubernetesEnvironment:
+def make_environment(
+    lab: Lab, change_errors: dict[Key, str] | None = None, **changes: Any
+) -> KubernetesEnvironment:
     ongoing = SimpleNamespace(recovered_system=None, left_out=(), fault_durations={}, outside_faults=Mock())
+    ongoing.change_errors = {} if change_errors is None else change_errors
     return KubernetesEnvironment(lab.services, make_scenario(**changes), cast("OngoingRun", ongoing), 1)
 
 
@@ -95,6 +99,21 @@ async def test_the_changes_of_a_system_are_applied_in_turn(lab: Lab) -> None:
     for applied, replicas in enumerate([3, 5, 5]):
         await environment.perform(ChangeSystem(DEMO, applied))
         assert lab.cache.get(*DEMO)["spec"]["replicas"] == replicas
+
+
+async def test_a_refused_change_is_remembered_until_it_succeeds(
+    lab: Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    errors: dict[Key, str] = {}
+    environment = make_environment(lab, errors, changes=[{"at": "1s", "spec": {"replicas": 3}}])
+    await environment.perform(ApplySystem(DEMO))
+    with monkeypatch.context() as patch:
+        patch.setattr(lab.kube, "patch", AsyncMock(side_effect=KubeError(422, "Invalid", "at most 9")))
+        with pytest.raises(KubeError):
+            await environment.perform(ChangeSystem(DEMO, 0))
+    assert errors == {DEMO: "at most 9"}
+    await environment.perform(ChangeSystem(DEMO, 0))
+    assert not errors
 
 
 @pytest.mark.parametrize(("uid", "failed"), [("one", True), ("an earlier run", False)])

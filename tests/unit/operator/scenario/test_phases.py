@@ -473,6 +473,18 @@ def test_a_system_that_does_not_become_what_it_shall_be_ends_the_run_inconclusiv
     assert any(mentions(reason, "demo", "not complete", "change") for reason in world.progress.reasons)
 
 
+def test_a_refused_change_ends_the_run_with_the_servers_reason() -> None:
+    def refuses(world: SimulatedWorld) -> None:
+        if world.changed_at is not None:
+            systems = {DEMO: ObservedSystem(exists=True, ready=True)}
+            world.observed = replace(world.observed, systems=systems, change_errors={DEMO: "at most 9"})
+
+    world = SimulatedWorld(
+        spec(timeline=[], changes=[{"at": "1s", "spec": {"replicas": 5}}]), bend=refuses
+    ).run()
+    assert any(mentions(reason, "demo", "at most 9") for reason in world.progress.reasons)
+
+
 def test_a_slow_start_may_take_as_long_as_the_timeout_allows() -> None:
     def volume_binds_late(world: SimulatedWorld) -> None:
         ready = world.now > EPOCH + timedelta(seconds=120)
