@@ -107,6 +107,7 @@ def _minority_waits(verdict: dict[str, Any]) -> None:
 
 def _safety_of_each_lock(verdict: dict[str, Any]) -> None:
     """Rows 1, 4 and 5 are the pause, the restart and the clocks."""
+    assert not verdict["lesson"].get("cause"), "the table says what each fault did"
     found = {}
     for part in verdict["parts"]:
         cells = list(enumerate(part["lock"]["faults"], start=1))

@@ -52,12 +52,14 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
     )
 
     own_figures = list(chain.from_iterable(section.figures for section in sections))
+    own_tables = list(chain.from_iterable(section.tables for section in sections))
     summary = compose_summary(
         run,
         decision.verdict,
         checks,
         description.story,
         rank_figures(checks, own_figures, description.figures),
+        has_table_by_fault=any(table.is_main for table in own_tables),
     )
     headline = description.story.headline
     if any(check.check == AUDIT.name for check in select_failures(checks)):
@@ -65,7 +67,6 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
     elif any(is_demonstrated_anomaly(check) for check in checks) or run.durability.skipped or not headline:
         headline = tuple(filter(None, (summary.cause, summary.happened)))
 
-    own_tables = list(chain.from_iterable(section.tables for section in sections))
     own_tables += build_power_failure_tables(record)
     if record.limit is not None and record.limit.steps:
         own_tables.insert(0, build_limit_table(record.limit))

@@ -31,11 +31,18 @@ MAX_REMARKS: Final = 2
 
 
 def compose_summary(
-    run: RecordedRun, verdict: Verdict, checks: Sequence[CheckRecord], story: Story, figures: Iterable[Figure]
+    run: RecordedRun,
+    verdict: Verdict,
+    checks: Sequence[CheckRecord],
+    story: Story,
+    figures: Iterable[Figure],
+    *,
+    has_table_by_fault: bool,
 ) -> Summary:
     """Builds the summary of a verdict: what happened, which fault caused it, remarks, remedies and figures.
 
-    `checks` must still have the onsets of their damage.
+    `checks` must still have the onsets of their damage. A table by fault says what each fault did, so the
+    summary then blames none.
     """
     record = run.record
     spec = run.record.scenario_spec
@@ -43,7 +50,7 @@ def compose_summary(
     damaged = [
         check for check in checks if check.damage and (verdict == "Fail" or is_demonstrated_anomaly(check))
     ]
-    cause = _find_cause(run, damaged, story)
+    cause = Blame("") if has_table_by_fault and len(record.faults) > 1 else _find_cause(run, damaged, story)
     advice, no_remedy = find_remedies(
         record.scenario,
         spec,
