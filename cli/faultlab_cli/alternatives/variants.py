@@ -9,11 +9,13 @@ from typing import Any, Final
 
 from rich.console import Console
 
+from faultlab.masking.masker import PLACEHOLDER
 from faultlab_cli.alternatives.expectations import rewrite_expectations
 from faultlab_cli.bundled.library import SCENARIOS, SUFFIXES
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.manifest_files import SCENARIO_FIELDS, Document, Manifest, check_fields, read_file
 from faultlab_cli.runs.scenario_file import load_series
+from faultlab_cli.runs.secret_settings import mask_settings
 from faultlab_kube.errors import InputError
 from faultlab_operator.overrides import apply_overrides, get_list_entries
 from faultlab_operator.scenario.alternatives.commands import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS, names_files
@@ -230,7 +232,7 @@ def _apply_request(
     invocation: Document = {
         "options": request.options,
         "files": request.file_options,
-        "set": request.settings,
+        "set": mask_settings(request.settings, document, PLACEHOLDER),
     }
     if alternatives := get_list_entries(spec, "alternatives"):
         names = [alternative["scenario"] for alternative in alternatives if alternative.get("scenario")]

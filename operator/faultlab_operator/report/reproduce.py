@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from faultlab.contract.run import SIMULATION
-from faultlab.contract.run_files import COPY_SECRET, REPEAT_FILE
+from faultlab.contract.run_files import COPY_SECRET, HEADERS_SECRET_PREFIX, REPEAT_FILE
 from faultlab.contract.summary import Remedy
 from faultlab.masking.manifests import describe_placeholder_problem, find_user_code
 from faultlab.masking.masker import PLACEHOLDER
@@ -46,15 +46,14 @@ def render_manifest(record: RunRecord) -> str:
 def build_run_command(record: RunRecord, settings: Sequence[str] = ()) -> str:
     """Returns the command that repeats the run with these `--set` values.
 
-    It is empty for a run on the copy of a Compose file that the run did not record.
+    It is empty for an older run, which did not record the `--compose` or `--header` that it needs.
     """
     invocation = record.scenario_spec.invocation
     arguments = [*_list_file_options(record), *invocation.options]
-    if "--compose" not in arguments:  # A copy gets a namespace of its own.
-        if _has_copy_secret(record):
-            return ""
-        if "-n" not in arguments:
-            arguments += ["-n", record.namespace]
+    if not _list_options_for_secrets(record).issubset(arguments):
+        return ""
+    if "-n" not in arguments and "--compose" not in arguments:  # A copy gets a namespace of its own.
+        arguments += ["-n", record.namespace]
     if "--world" not in arguments:
         arguments += WORLD_OPTIONS.get(record.world, ("--world", "kubernetes"))
     for setting in settings:
@@ -65,7 +64,7 @@ def build_run_command(record: RunRecord, settings: Sequence[str] = ()) -> str:
 def build_kubectl_command(record: RunRecord) -> str:
     """Returns the kubectl command that repeats a run on a cluster; empty if it needs more than kubectl."""
     options = record.scenario_spec.invocation.options
-    needs_more = _list_file_options(record) or "--compose" in options or _has_copy_secret(record)
+    needs_more = _list_file_options(record) or "--compose" in options or _list_options_for_secrets(record)
     if record.world in WORLD_OPTIONS or needs_more or not _CLUSTER_OPTIONS.isdisjoint(options):
         return ""
     # A Scenario runs once, so applying it over the finished one would start nothing.
@@ -125,10 +124,16 @@ def _list_file_options(record: RunRecord) -> tuple[str, ...]:
     return ()
 
 
-def _has_copy_secret(record: RunRecord) -> bool:
-    """Returns whether the load takes the Secret that only the copy of a Compose file has."""
-    sections = find_user_code(record.spec)
-    return any({"name": COPY_SECRET} in (section.get("secrets") or ()) for section in sections)
+def _list_options_for_secrets(record: RunRecord) -> set[str]:
+    """Returns the options that create the Secrets which the load took, and which are gone by now."""
+    options = set()
+    for section in find_user_code(record.spec):
+        for source in section.get("secrets") or ():
+            if source["name"] == COPY_SECRET:
+                options.add("--compose")
+            elif source["name"].startswith(HEADERS_SECRET_PREFIX):
+                options.add("--header")
+    return options
 
 
 def _omit_container_values(node: Any, in_container: bool = False) -> Any:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 
+from faultlab.contract.run_files import HEADERS_SECRET_PREFIX
 from faultlab_cli.files.manifest_files import Document
 from faultlab_cli.running.command import RunCommand
 from faultlab_cli.runs.run import choose_namespace
@@ -35,7 +36,7 @@ class ComposeRun(ComposeOptions):
 
 def supply_run_headers(command: RunCommand, scenario: Document, stack: ExitStack) -> None:
     """Gives the scenario's load a Secret with the headers' values, which `stack` deletes."""
-    from faultlab_search.openapi.generator import HEADERS_SECRET_PREFIX, mask_header_options, supply_headers
+    from faultlab_search.openapi.generator import mask_header_options, supply_headers
 
     target = command.target
     world = contexts.to_cluster_world(target.world)

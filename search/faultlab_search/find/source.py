@@ -1,29 +1,25 @@
 """Reads the Scenario that every run of a search starts from, and removes what `find` chooses itself."""
 
-import contextlib
 import copy
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-import yaml
-
 from faultlab.contract.run import OUTSIDE_FAULT
-from faultlab.masking.manifests import mask_manifest
-from faultlab.masking.masker import mask_text
 from faultlab_cli.alternatives.variants import RunRequest, apply_request
 from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_cli.files.manifest_files import Manifest
 from faultlab_cli.runs.scenario_file import select_scenarios
+from faultlab_cli.runs.secret_settings import mask_settings
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.locations import locate
 from faultlab_cli.validation.mistakes import raise_for_mistakes
-from faultlab_kube.errors import InputError
 from faultlab_operator.judge.check_registry import ANOMALIES, find_check_for_anomaly
 from faultlab_operator.judge.invariants import INVARIANTS
-from faultlab_operator.overrides import apply_overrides, get_list_entries
+from faultlab_operator.overrides import get_list_entries
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.systems.locks import MUTUAL_EXCLUSION, STALE_WRITES_REFUSED
@@ -186,22 +182,7 @@ def apply_options(written: Document, request: RunRequest, notes: Sequence[str]) 
 def select_repeated_settings(settings: Sequence[str], applied: Document) -> list[str]:
     """Returns the `--set` values that a reproducer needs again, because they are not written into it.
 
-    A value with a secret is replaced by the word VALUE. `applied` is the scenario with the settings, since
-    only that shows what a path such as `env.0.value` leads to.
+    A value with a secret is replaced by the word VALUE. `applied` is the scenario with the settings.
     """
-    repeated = []
-    masked = mask_manifest(applied)
-    for setting in settings:
-        path, _, text = setting.partition("=")
-        if path.split(".")[0] in _CHOSEN_FIELDS:
-            continue
-        fragment: object = text
-        with contextlib.suppress(yaml.YAMLError):
-            fragment = yaml.safe_load(text)
-        for name in reversed(path.split(".")):
-            fragment = {name: fragment}
-        has_secret = mask_manifest(fragment) != fragment or mask_text(setting, "prose") != setting
-        with contextlib.suppress(InputError):  # A later setting has removed the field.
-            has_secret |= apply_overrides(masked, [setting]) != masked
-        repeated.append(f"{path}=VALUE" if has_secret else setting)
-    return repeated
+    repeated = [setting for setting in settings if re.split("[.=]", setting)[0] not in _CHOSEN_FIELDS]
+    return mask_settings(repeated, applied, "VALUE")

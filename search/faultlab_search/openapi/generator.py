@@ -11,6 +11,7 @@ from pathlib import Path
 import httpx
 
 from faultlab.contract.labels import LOAD
+from faultlab.contract.run_files import HEADERS_SECRET_PREFIX
 from faultlab.load.api_calls import Call, Login
 from faultlab_cli.alternatives.variants import RunRequest
 from faultlab_cli.cluster.kube import Kube
@@ -36,8 +37,6 @@ from faultlab_search.openapi.pages import PageTrial
 from faultlab_search.openapi.safety import Reason, describe_left_out
 from faultlab_search.openapi.service import Service
 from faultlab_search.openapi.trial import Trial
-
-HEADERS_SECRET_PREFIX = "find-headers-"
 
 
 def check_page(path: str) -> None:

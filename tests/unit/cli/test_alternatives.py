@@ -189,6 +189,16 @@ def test_a_scenario_without_alternatives_is_sent_as_written_with_its_options() -
     assert sent == request.load()[0]
 
 
+@pytest.mark.parametrize("value", ["abc", "'it''s secret'"])
+def test_a_run_records_its_settings_without_their_secrets(value: str) -> None:
+    container = {"env": [{"name": "PASSWORD", "value": "old"}]}
+    spec = {"systems": [{"kind": "Pod", "spec": {"containers": [container]}}]}
+    path = "systems.0.spec.containers.0.env.0.value"
+    settings = (f"{path}={value}", "load={users: 3}", "load.users=5")
+    sent = apply_request({"metadata": {"name": "a"}, "spec": spec}, RunRequest(Path("a"), settings=settings))
+    assert sent.document["spec"]["invocation"]["set"] == [f"{path}=__MASKED__", *settings[1:]]
+
+
 def test_arguments_that_cannot_be_recorded_give_no_command_rather_than_a_wrong_one() -> None:
     assert "alternatives" not in requested("cap", *["load.users=5"] * 65)
 

@@ -104,7 +104,8 @@ export class Timeline {
   /** Returns the highest rate of successful operations per second. */
   getPeakRate(): number {
     const { firstMs, lastMs } = this.history;
-    return Math.max(0, ...this.history.computeRates(firstMs, lastMs, TICK_MS, this.#getLoadIds()).ok);
+    const [, ...series] = getThroughputData(this.history.computeRates(firstMs, lastMs, TICK_MS, this.#getLoadIds()));
+    return series.flat().reduce<number>((peak, rate) => Math.max(peak, rate ?? 0), 0);
   }
 
   getFirstMs = (): number => this.history.firstMs;

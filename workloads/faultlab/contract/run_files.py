@@ -1,4 +1,4 @@
-"""The names of the files of a run that operator and command line share."""
+"""The names of the files and Secrets of a run that operator and command line share."""
 
 from typing import Final
 
@@ -13,3 +13,5 @@ LEAD_FILE: Final = "lead.json"
 
 COPY_SECRET: Final = "compose-masked-values"
 """The Secret that lists the secret values of a Compose file's copy."""
+HEADERS_SECRET_PREFIX: Final = "find-headers-"
+"""How the name of the Secret with the values of `--header` begins. Neither Secret outlives its command."""

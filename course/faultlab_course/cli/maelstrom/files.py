@@ -17,6 +17,7 @@ from faultlab_course.maelstrom.judge.verdict import Judgement
 from faultlab_course.maelstrom.record import Record
 from faultlab_course.maelstrom.router.journal import LogLine, Message
 from faultlab_operator.report.time_axis import Band
+from faultlab_operator.scenario.alternatives.commands import run_in_directory
 
 DIAGRAM_FILE: Final = "diagram.html"
 MESSAGES_FILE: Final = "messages.ndjson"
@@ -77,7 +78,7 @@ def write_files(result: JudgedRun, folder: Path) -> None:
         ],
         drawing=result.drawing,
         logs=result.log_excerpts,
-        command=result.command,
+        command=run_in_directory(result.command, str(Path.cwd())),  # It names the program as the user did.
     )
     (folder / REPORT_FILE).write_text(page, encoding="utf-8")
 

@@ -14,6 +14,7 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.report import comparison
+from faultlab_operator.report.side_by_side import describe_chance, find_differences
 from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.comparison import render_comparison
@@ -79,6 +80,16 @@ def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> N
     assert titles == [("before", before.verdict.scenario), ("after", after.verdict.scenario)]
     assert page.count(str(escape(after.verdict.story[0]))) == 2
     assert "data-title" not in render_comparison(before, after._replace(changes=()))
+
+
+@pytest.mark.slow
+def test_the_seed_in_effect_is_compared_whoever_chose_it(tmp_path: Path) -> None:
+    first = judged(sample(), tmp_path / "first").verdict
+    repeated = msgspec.structs.replace(first, settings={**first.settings, "seed": first.seed})
+    assert find_differences([first, repeated]) == ([], [])
+    differing, _ = find_differences([first, msgspec.structs.replace(first, seed=first.seed + 1)])
+    assert [row.name for row in differing] == ["seed"]
+    assert "chance" in describe_chance(differing)
 
 
 @pytest.mark.slow

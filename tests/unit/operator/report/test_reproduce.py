@@ -88,6 +88,7 @@ def test_a_repetition_does_not_create_a_system_that_was_there_before() -> None:
         ),
         (record(options=["--compose", "c.yaml"], directory=HERE), f"{CD} --compose c.yaml)", False),
         (record("kubernetes", {"secrets": [{"name": "compose-masked-values"}]}), "", False),
+        (record("kubernetes", {"secrets": [{"name": "find-headers-0a1b2c3d"}]}), "", False),
     ],
 )
 def test_the_command_has_what_the_manifest_lacks(run: RunRecord, command: str, has_kubectl: bool) -> None:

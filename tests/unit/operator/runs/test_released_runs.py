@@ -9,6 +9,7 @@ import tarfile
 from pathlib import Path
 
 import pytest
+import yaml
 from rich.console import Console
 
 from faultlab.contract.run import RUN_FORMAT, CheckRecord
@@ -25,6 +26,7 @@ from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.runs.errors import LaterFormatError
 from faultlab_operator.runs.reading import read_record
+from faultlab_operator.scenario.resource import Scenario
 
 from tests.support.stored_runs import RELEASED_HOMES, read_without_summary
 from tests.unit.operator.judge.service_run import OK, service_run
@@ -107,6 +109,7 @@ def test_a_releases_runs_are_shown_replayed_judged_again_and_compared(release: s
         assert sum(int(row["ok"]) for row in read_seconds(new)) > 0
         report = html.unescape((new / "report.html").read_text())
         assert all(text in report for text in (after.lesson.happened, *after.story))
+        assert Scenario.parse(yaml.safe_load((new / "repeat.yaml").read_text())).spec.seed == after.seed
 
         page = html.unescape(compare(old, new, Console(quiet=True), open_page=False).read_text())
         assert all(text in page for text in (before.lesson.happened, after.lesson.happened, "same settings"))
