@@ -60,7 +60,9 @@ async function showReplay(container: HTMLElement): Promise<void> {
   showSummaryPictures(view);
   view.player.playing = false;
   view.player.atMs = findInitialTimeMs(view);
-  container.append(el("div", { class: "replay" }, view.systems, view.story.root, view.timeline.root));
+  // Above the picture, the slider stays under the pointer when the picture changes its height.
+  const controls = el("div", { class: "card timeline scrubber" }, view.timeline.controls);
+  container.append(el("div", { class: "replay" }, controls, view.systems, view.story.root, view.timeline.root));
   view.start();
   // This hides the static fallback, which remains for readers without scripts and for printing.
   container.classList.add("plays");

@@ -13,8 +13,8 @@ from faultlab_course.real_runs.teaching import CLIENTS, Cue, FinishedRun, Teachi
 from faultlab_course.run import Member, Step, Tone
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.replay.members import MemberTracker
-from faultlab_operator.replay.outages import find_outages
-from faultlab_operator.replay.playback import RecordedRun, iter_fault_documents
+from faultlab_operator.replay.outages import iter_process_outages
+from faultlab_operator.replay.playback import RecordedRun
 from faultlab_operator.replay.view_model import parse_unix_ms
 
 _State = Literal["up", "paused", "down"]
@@ -55,9 +55,10 @@ class StepBuilder:
         self._any_name = re.compile(rf"(?<![\w-])({'|'.join(map(re.escape, run.members))})(?![\w-])")
         self._outages: list[_Outage] = []
         for fault in run.faults:
-            fault_documents = list(iter_fault_documents(stored, fault.record))
-            state: _State = "paused" if fault_documents[-1].makes == "paused" else "down"
-            for member, from_ms, until_ms in find_outages([fault_documents], stored.events):
+            for member, from_ms, until_ms, cause in iter_process_outages(
+                stored.record, fault.record, stored.events
+            ):
+                state: _State = "paused" if cause == "paused" else "down"
                 until_ns = (
                     fault.end_ns if until_ms is None or state == "paused" else self._to_history_ns(until_ms)
                 )

@@ -12,6 +12,8 @@ A run that was aborted is a Fail if its requests broke an expectation until then
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+import msgspec
+
 from faultlab.contract.run import CheckRecord, Verdict
 from faultlab_operator.judge.check_registry import get_check_name, get_declaration
 from faultlab_operator.judge.checks.context import CheckContext
@@ -80,6 +82,8 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     # Audits count even if the scenario does not list them among its expectations.
     if not any(check.check == AUDIT.name for check in checks):
         checks += audits
+    if record.is_request_load and not measured.run.operations:
+        checks = [_void_pass(check) for check in checks]
     # These doubts come last, because they depend on the checks' results.
     doubts += (*find_power_failure_doubts(record, checks), *find_busy_machine_doubts(checks))
     doubts = (*find_gap_doubts(measured, checks), *doubts)
@@ -90,6 +94,14 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
         checked_figures=findings.figures.build_section(),
         checked_orders=tuple(findings.orders.sections),
     )
+
+
+def _void_pass(check: CheckRecord) -> CheckRecord:
+    """Returns a passed check as not tested, for a service that got no request. Others stay as they are."""
+    if check.result != "pass" or check.anomaly is not None:
+        return check
+    message = "not tested, because no request was recorded"
+    return msgspec.structs.replace(check, result="unknown", message=message, exercised=False, held="")
 
 
 def _collect_expectations(findings: CheckContext) -> list[ExpectEntry]:

@@ -41,6 +41,7 @@ class MemberTracker:
     ) -> None:
         self._outages = outages
         self._began_ms = parse_unix_ms(record.started_at) or 0
+        self._history_began_at = record.load_started_at
         self._ids = {name: id_of_system(name) for name in record.members}
         self._system_by_member = map_members_to_systems(record)
         self._workloads = record.workloads
@@ -131,42 +132,54 @@ class MemberTracker:
             (max(self._began_ms, parse_unix_ms(event.wall_time) or 0), event.subject or "", event)
             for event in reported
         ]
-        for member, from_ms, until_ms in self._outages:
+        for member, from_ms, until_ms, _ in self._outages:
             if member in self._system_by_member:
                 timeline += [(at_ms, member, None) for at_ms in (from_ms, until_ms) if at_ms is not None]
         return sorted(timeline, key=lambda change: change[0])
 
     def _infer_start_events(self, events: Sequence[RunEvent]) -> Iterator[RunEvent]:
-        """Yields a start event at the beginning of WarmUp for each member that reports no events at all.
+        """Yields a start event for each member that reports no events at all.
 
-        The run only proceeds once the members are up.
+        The members are up when WarmUp begins, or when the history does: a system's own clients begin earlier.
         """
         reporting = {event.subject for event in events if event.source == "member"}
         warm_up_times = [
             event.wall_time for event in events if event.type == "PhaseChanged" and event.subject == "WarmUp"
         ]
         if warm_up_times:
+            up_at = min(warm_up_times[0], self._history_began_at or warm_up_times[0])
             for member in sorted(self._system_by_member.keys() - reporting):
-                yield RunEvent(0, warm_up_times[0], "member", "Started", "", subject=member)
+                yield RunEvent(0, up_at, "member", "Started", "", subject=member)
 
     def _build_document(self, name: str, at_ms: int, has_leader_role: bool) -> System:
-        """Returns a system's document at a time, with the members in an outage marked unreachable."""
+        """Returns a system's document at a time, with the members' outages applied."""
         views = {member: view for member, view in self._views[name].items() if member not in self._absent}
-        for member, from_ms, until_ms in self._outages:
-            if member in views and from_ms <= at_ms and (until_ms is None or at_ms < until_ms):
-                views[member] = msgspec.structs.replace(views[member], reachable=False)
+        unready: set[str] = set()
+        for outage in self._outages:
+            view = views.get(outage.member)
+            if view is None or not outage.covers(at_ms):
+                continue
+            if outage.state != "unready":
+                views[outage.member] = msgspec.structs.replace(view, reachable=False)
+            elif view.status is not None:
+                unready.add(outage.member)
+                status = msgspec.structs.replace(view.status, ready=False)
+                views[outage.member] = msgspec.structs.replace(view, status=status)
         kind, namespace, system_name = self._ids[name].split("/")
         key = Key(kind, namespace, system_name)
         placements = self._placements[name]
         document = build_system_document(
             key, at_ms, views, placements, ready=False, workloads=self._workloads, machines=self._machines
         )
-        absent = [member.name for member in document.members if not member.reachable]
+        absent = [
+            member.name for member in document.members if not member.reachable or member.name in unready
+        ]
         ready = document.leader is not None if has_leader_role else not absent
-        # Without a leader the page says so itself; without any member the system is still starting.
+        # Without a leader the page says so itself; before any member has answered, the system is starting.
+        has_started = any(view.status is not None for view in views.values())
         is_counted = len(absent) > MAX_NAMED_ABSENT and absent[0] in self._workloads
         absent_text = f"{len(absent)} pods" if is_counted else ", ".join(absent)
-        message = f"not ready: {absent_text}" if not has_leader_role and 0 < len(absent) < len(views) else ""
+        message = f"not ready: {absent_text}" if not has_leader_role and absent and has_started else ""
         return msgspec.structs.replace(document, ready=ready, message=message, drawing=self._drawings[name])
 
 

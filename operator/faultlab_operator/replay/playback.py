@@ -35,7 +35,7 @@ from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.judge.verdict_file import find_verdict
 from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.replay.operations import TickBuilder, load_ticks, read_events_and_cache_ticks
-from faultlab_operator.replay.outages import find_outages, find_startup_outages
+from faultlab_operator.replay.outages import explain_paused_starts, find_outages, rebuild_fault_manifest
 from faultlab_operator.replay.pods import map_members_to_systems
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.view_model import (
@@ -82,14 +82,14 @@ def build_replay(directory: Path, verdict: VerdictDocument | None = None) -> Rep
     """
     run = RecordedRun(directory)
     run.verdict = verdict or run.verdict
+    outages = find_outages(run.record, run.events)
+    run.events = explain_paused_starts(run.events, outages)
     marks = list(iter_marks(run))
-    faults = [list(iter_fault_documents(run, fault)) for fault in run.record.faults]
-    member_outages = [*find_outages(faults, run.events), *find_startup_outages(run.record.faults)]
     changes: list[Change] = [
         *_iter_run_documents(run),
-        *MemberTracker(run.record, run.get_system_id, member_outages).iter_changes(run.events),
+        *MemberTracker(run.record, run.get_system_id, outages).iter_changes(run.events),
         *_iter_load_documents(run),
-        *chain.from_iterable(faults),
+        *chain.from_iterable(iter_fault_documents(run, fault) for fault in run.record.faults),
         *marks,
         *_mark_wrong_answers(run),
         *_iter_history_documents(run, marks),
@@ -209,7 +209,7 @@ def _find_history_writers(run: RecordedRun) -> tuple[tuple[str, ...], str | None
 
 def iter_fault_documents(run: RecordedRun, fault: FaultRecord) -> Iterator[Fault]:
     """Yields a document for each step of the fault's life, or a single one if it never began."""
-    parsed = parse_fault(_rebuild_fault_manifest(run.record, fault))
+    parsed = parse_fault(rebuild_fault_manifest(run.record, fault))
     document = _build_base_fault_document(run, fault, parsed)
     began_ms = parse_unix_ms(fault.onset)
     injected_ms = parse_unix_ms(fault.injected_at) or 0
@@ -240,18 +240,6 @@ def _iter_later_steps(fault: FaultRecord) -> Iterator[tuple[str | None, str, str
         yield gap.ended_at, "standing", None
     yield fault.healed_at, "healing", "ended_ms"
     yield fault.heal_verified_at, "over", "verified_ms"
-
-
-def _rebuild_fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, Any]:
-    """Returns the fault's manifest, with the spec from the scenario's timeline if it comes from there."""
-    spec = fault.spec
-    for index, entry in enumerate(record.spec.get("timeline", ())):
-        if format_fault_name(record.scenario, index) == fault.name:
-            spec = entry["fault"]["spec"]
-            if entry.get("extendUpTo") and "duration" in fault.spec:
-                spec = {**spec, "duration": fault.spec["duration"]}
-            break
-    return {"kind": fault.kind, "metadata": {"name": fault.name, "namespace": "-"}, "spec": spec}
 
 
 def _build_base_fault_document(run: RecordedRun, fault: FaultRecord, parsed: FaultResource | None) -> Fault:

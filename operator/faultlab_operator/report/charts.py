@@ -1,6 +1,7 @@
 """Draws the static charts: throughput, and the members' roles as lanes."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import chain
 
 from markupsafe import Markup
@@ -14,6 +15,8 @@ from faultlab_operator.report.time_axis import (
     TimeAxis,
     draw_chart,
     draw_linear_axis,
+    draw_row_name,
+    in_both_widths,
 )
 
 HEIGHT = 260
@@ -35,6 +38,7 @@ def find_peak_rate(buckets: Buckets) -> float:
     return max(map(_get_bucket_height, load), default=0) * buckets.per_second
 
 
+@in_both_widths
 def draw_throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None = None) -> Markup:
     """Draws the throughput: successful reads and writes stacked, with the lost writes marked.
 
@@ -64,36 +68,60 @@ def draw_throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None
     return draw_chart(time_axis, HEIGHT, "Operations per second over time", axis, body, with_labels=True)
 
 
+@in_both_widths
 def draw_lanes(
     time_axis: TimeAxis,
     roles: Mapping[str, Sequence[RoleSpan]],
     cut_off: Mapping[str, Sequence[tuple[float, float]]],
+    down: Mapping[str, Sequence[tuple[float, float]]],
 ) -> Markup:
     """Draws one lane for each member, coloured by its role, with a legend.
 
-    `cut_off` has the (start, end) times in which each member was on the cut-off side.
+    `cut_off` has the (start, end) times in which each member was on the cut-off side, and `down` those in
+    which it was killed or paused.
     """
+    time_axis = time_axis.widen_margin(list(roles))
     colours = _assign_colours(roles)
     height = TOP + LANE_HEIGHT * len(roles) + BOTTOM
     body: list[str] = []
     for row, (member, stretches) in enumerate(roles.items()):
         y = TOP + row * LANE_HEIGHT
-        body.append(element("text", member, class_="tick", x=time_axis.left - 8, y=y + 17, text_anchor="end"))
-        body += _draw_lane(time_axis, stretches, y, colours)
-        for start_s, end_s in cut_off.get(member, ()):
-            x1 = time_axis.x(max(start_s, time_axis.start_s))
-            x2 = time_axis.x(min(end_s, time_axis.end_s))
-            if x2 > x1:
-                body.append(
-                    element("rect", class_="cut-off", x=x1, y=y + 3, width=x2 - x1, height=LANE_HEIGHT - 6)
-                )
+        body.append(draw_row_name(time_axis, member, y + 17))
+        # A member that is down has no role, whatever it reported last.
+        body += _draw_lane(time_axis, _cut_out(stretches, down.get(member, ())), y, colours)
+        body += _draw_boxes(time_axis, down.get(member, ()), y, "down")
+        body += _draw_boxes(time_axis, cut_off.get(member, ()), y, "cut-off")
     drawn = draw_chart(time_axis, height, "Each member's role over time", [], body, with_labels=False)
     all_spans = chain.from_iterable(roles.values())
     leading = dict.fromkeys(stretch.role for stretch in all_spans if stretch.leads)
     keys = [*((role, "leader") for role in leading), *colours.items()]
+    if any(down.get(member) for member in roles):
+        keys.append(("killed or paused", "none"))
     return render(
         "lanes.html", keys=[(ROLE_DESCRIPTIONS.get(role, role), colour) for role, colour in keys], chart=drawn
     )
+
+
+def _cut_out(stretches: Sequence[RoleSpan], gaps: Sequence[tuple[float, float]]) -> Sequence[RoleSpan]:
+    """Returns the parts of the spans that lie outside the (start, end) times of the gaps."""
+    for start_s, end_s in gaps:
+        before = [
+            replace(span, end_s=min(span.end_s, start_s)) for span in stretches if span.start_s < start_s
+        ]
+        after = [replace(span, start_s=max(span.start_s, end_s)) for span in stretches if span.end_s > end_s]
+        stretches = [*before, *after]
+    return stretches
+
+
+def _draw_boxes(
+    time_axis: TimeAxis, times: Sequence[tuple[float, float]], y: float, class_: str
+) -> Iterator[Markup]:
+    """Yields a box in a lane for the visible part of each (start, end) time."""
+    for start_s, end_s in times:
+        x1 = time_axis.x(max(start_s, time_axis.start_s))
+        x2 = time_axis.x(min(end_s, time_axis.end_s))
+        if x2 > x1:
+            yield element("rect", class_=class_, x=x1, y=y + 3, width=x2 - x1, height=LANE_HEIGHT - 6)
 
 
 def _assign_colours(roles: Mapping[str, Sequence[RoleSpan]]) -> dict[str, str]:

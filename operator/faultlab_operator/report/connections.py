@@ -15,7 +15,14 @@ from faultlab_operator.judge.steady.new_connections import ConnectionAttempt, Ne
 from faultlab_operator.report.series import MAX_BUCKETS
 from faultlab_operator.report.svg import LinearScale, compute_ticks, element
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
+from faultlab_operator.report.time_axis import (
+    BOTTOM,
+    TOP,
+    TimeAxis,
+    draw_chart,
+    draw_value_axis,
+    in_both_widths,
+)
 
 HEIGHT: Final = 140
 HEADROOM: Final = 1.2
@@ -39,6 +46,7 @@ def render_connection_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     )
 
 
+@in_both_widths
 def _draw_attempts(time_axis: TimeAxis, attempts: Sequence[ConnectionAttempt]) -> Markup:
     """Draws the shares of the attempts' outcomes, stacked, in columns of whole seconds."""
     width_s = max(1, ceil((time_axis.end_s - time_axis.start_s) / MAX_BUCKETS))
@@ -67,6 +75,7 @@ def _draw_attempts(time_axis: TimeAxis, attempts: Sequence[ConnectionAttempt]) -
     )
 
 
+@in_both_widths
 def _draw_endpoints(time_axis: TimeAxis, levels: Sequence[EndpointCounts]) -> Markup:
     """Draws the number of ready endpoints over time, and marks the times at which there was none."""
     highest = max(1, *(level.ready for level in levels))

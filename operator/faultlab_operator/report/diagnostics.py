@@ -15,7 +15,7 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report.log_table import build_log_table, clip
 from faultlab_operator.report.svg import element
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart
+from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, in_both_widths
 from faultlab_operator.runs.lead import (
     LoggedError,
     describe_origin,
@@ -77,6 +77,7 @@ def render_diagnostics(
     return DiagnosticSections(lead, drawing, details)
 
 
+@in_both_widths
 def _draw_errors(findings: Diagnosis, time_axis: TimeAxis, zero_ns: int) -> Markup:
     """Draws a lane for each pod with a new error, and a tick wherever it logged an error or a warning."""
     pods = list(dict.fromkeys(chain.from_iterable(error.pods for error in findings.errors)))[:MAX_LANES]

@@ -20,6 +20,7 @@ from faultlab_operator.report.time_axis import (
     TimeAxis,
     draw_chart,
     draw_linear_axis,
+    in_both_widths,
 )
 
 HEIGHT: Final = 200
@@ -67,6 +68,7 @@ def _build_columns(counter: CounterSeries, run: RecordedRun, time_axis: TimeAxis
         yield _Column(start_ns / NS_PER_S, end_ns / NS_PER_S, *rates)
 
 
+@in_both_widths
 def _draw_rates(title: str, time_axis: TimeAxis, columns: list[_Column]) -> Markup:
     """Draws a fault's counter per second as a line, over the load's requests per second as an area."""
     highest = max(max(column.counted_per_s, column.requests_per_s) for column in columns)

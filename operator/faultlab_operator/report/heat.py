@@ -19,13 +19,12 @@ from faultlab_operator.report.svg import element
 from faultlab_operator.report.templating import render
 from faultlab_operator.report.time_axis import (
     BOTTOM,
-    RIGHT,
     TOP,
-    WIDTH,
     TimeAxis,
     compute_headroom,
-    compute_left_margin,
     draw_chart,
+    draw_row_name,
+    in_both_widths,
 )
 
 DEMAND_COLOUR: Final = "#4d8fcc"
@@ -75,11 +74,10 @@ def _render_section(maps: Sequence[tuple[str, HeatMap, TimeAxis]]) -> Markup:
     )
 
 
+@in_both_widths
 def draw_heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
     """Draws one map on the shared time axis, with a list of its marks. `top` gets the strongest colour."""
-    time_axis = replace(
-        time_axis, marks=(), left=max(time_axis.left, compute_left_margin([row.name for row in heat.rows]))
-    )
+    time_axis = replace(time_axis, marks=()).widen_margin([row.name for row in heat.rows])
     row_tops: dict[str, float] = {}
     body: list[str] = []
     y = float(TOP)
@@ -89,9 +87,7 @@ def draw_heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
         y += HEADING_HEIGHT
         for row in rows:
             row_tops[row.name] = y
-            body.append(
-                element("text", row.name, class_="tick", x=time_axis.left - 8, y=y + 12, text_anchor="end")
-            )
+            body.append(draw_row_name(time_axis, row.name, y + 12))
             levels = nodes[row.name] if group == NODES else [_to_level(value, top) for value in row.values]
             if nodes and group != NODES:
                 # On a group, because the stylesheet overrides a path's own fill attribute.
@@ -159,7 +155,7 @@ def _draw_marks(marks: Sequence[HeatMark], row_tops: dict[str, float], time_axis
     for number, mark in enumerate(marks, start=1):
         y = row_tops.get(mark.row or "", TOP - ROW_HEIGHT) + ROW_HEIGHT / 2
         x = max(time_axis.x(mark.time_ns / NS_PER_S), free_from.get(y, 0.0))
-        x = min(x, WIDTH - MARK_RADIUS)
+        x = min(x, time_axis.width - MARK_RADIUS)
         free_from[y] = x + 2 * MARK_RADIUS + 1
         circle = element("circle", cx=x, cy=y, r=MARK_RADIUS)
         text = element("text", str(number), x=x, y=y + 4, text_anchor="middle")
@@ -178,7 +174,7 @@ def _encode_values(heat: HeatMap, row_tops: dict[str, float], time_axis: TimeAxi
         "unit": heat.unit,
         "rows": rows,
         "left": time_axis.left,
-        "right": WIDTH - RIGHT,
+        "right": time_axis.right,
         "from": time_axis.start_s,
         "to": time_axis.end_s,
     }

@@ -9,7 +9,15 @@ from faultlab.contract.limit import Limit
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.report.svg import LinearScale, area, element
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, Mark, TimeAxis, draw_chart, draw_value_axis
+from faultlab_operator.report.time_axis import (
+    BOTTOM,
+    TOP,
+    Mark,
+    TimeAxis,
+    draw_chart,
+    draw_value_axis,
+    in_both_widths,
+)
 
 HEIGHT: Final = 280
 DOT: Final = 9
@@ -31,6 +39,13 @@ def render_limit_chart(limit: Limit | None) -> Markup:
     marks = (Mark(limit.rate, f"{label}: {limit.rate:,}/s"),) if limit.rate else ()
     widest = 1.1 * max(limit.rate, *(step.throughput for step in steps))
     axis = TimeAxis(0, widest, (), marks, caption="operations answered per second")
+    return render("limit.html", chart=_draw_steps(axis, limit))
+
+
+@in_both_widths
+def _draw_steps(axis: TimeAxis, limit: Limit) -> Markup:
+    """Draws the curve, the bound, and a dot for each step that had an answer."""
+    steps = [step for step in limit.steps if step.p99_ms is not None]
     highest_power = ceil(log10(1.5 * max(limit.bound.p99_ms, *(step.p99_ms or 0 for step in steps))))
     scale = LinearScale(LOWEST_POWER, highest_power, HEIGHT - BOTTOM, TOP)
 
@@ -43,7 +58,7 @@ def render_limit_chart(limit: Limit | None) -> Markup:
     body = [
         area([(axis.x(step.throughput), to_y(step.p99_ms)) for step in kept], ground, "reads"),
         area([(axis.x(step.throughput), to_y(step.p50_ms)) for step in kept], ground, "writes"),
-        element("line", class_="mark", x1=axis.left, x2=axis.x(widest), y1=bound_y, y2=bound_y),
+        element("line", class_="mark", x1=axis.left, x2=axis.right, y1=bound_y, y2=bound_y),
         element("text", "bound on p99", class_="mark-label", x=axis.left + 5, y=bound_y - 6),
     ]
     for step in steps:
@@ -55,5 +70,4 @@ def render_limit_chart(limit: Limit | None) -> Markup:
         )
     powers = range(LOWEST_POWER, highest_power + 1)
     grid = draw_value_axis(axis, [(scale(power), format_quantity(10**power, "ms")) for power in powers], "")
-    chart = draw_chart(axis, HEIGHT, "Latency against throughput", grid, body, with_labels=True)
-    return render("limit.html", chart=chart)
+    return draw_chart(axis, HEIGHT, "Latency against throughput", grid, body, with_labels=True)

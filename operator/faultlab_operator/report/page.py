@@ -28,6 +28,7 @@ from faultlab_operator.judge.reachability import compute_reachability, get_leade
 from faultlab_operator.judge.story import topology
 from faultlab_operator.judge.story.faults import describe_restarts, find_fenced_members
 from faultlab_operator.judge.windows import to_history_ns
+from faultlab_operator.replay.outages import explain_paused_starts, find_outages
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.report import charts, pods, reproduce, sections
@@ -123,7 +124,9 @@ def render_report(
         "faults": sections.render_faults(verdict.faults, run.record, run.events),
         "machines": pods.build_machine_rows(run.events),
         "workloads": pods.build_workload_rows(run.record, run.events),
-        "events": sections.render_event_list(run.events, run.record.members),
+        "events": sections.render_event_list(
+            explain_paused_starts(run.events, find_outages(run.record, run.events)), run.record.members
+        ),
         "phases": sections.build_phase_rows(run.record.phases),
         "search": run.record.scenario_spec.invocation.search,
         "remedies": [
@@ -263,9 +266,9 @@ def _format_band_label(fault: FaultRecord, record: RunRecord) -> str:
 
 
 def draw_role_lanes(run: RecordedRun, time_axis: TimeAxis) -> Markup:
-    """Draws a lane for each member, with the role that it believed it had and the times when it was cut off.
+    """Draws a lane for each member, with the role that it believed it had, and when it was cut off or down.
 
-    Members with neither are left out, and of many pods only representatives are drawn.
+    Members that had no role and were not cut off are left out, and of many pods only some are drawn.
     """
     roles = build_role_lanes(run.events, _list_all_members(run), time_axis.start_s, time_axis.end_s)
     cut_off: dict[str, list[tuple[float, float]]] = {}
@@ -285,13 +288,20 @@ def draw_role_lanes(run: RecordedRun, time_axis: TimeAxis) -> Markup:
         for member in reachability.members:
             if not reachability.can_lead(member):
                 cut_off.setdefault(member, []).extend(zip(edges[::2], edges[1::2], strict=False))
+    down: dict[str, list[tuple[float, float]]] = {}
+    zero_ms = parse_unix_ms(run.record.load_started_at) or 0
+    for member, from_ms, until_ms, state in find_outages(run.record, run.events):
+        if state != "unready":
+            end_s = time_axis.end_s if until_ms is None else (until_ms - zero_ms) / 1000
+            down.setdefault(member, []).append(((from_ms - zero_ms) / 1000, end_s))
     active = {member: lane for member, lane in roles.items() if lane or member in cut_off}
     lanes = active or roles
     if len(lanes) > MAX_NAMED and run.record.workloads:
         first = pods.pick_representatives(lanes, cut_off, run.record.workloads)
         lanes = {label: lanes[pod] for label, pod in first.items()}
         cut_off = {label: cut_off.get(pod, []) for label, pod in first.items()}
-    return charts.draw_lanes(time_axis, lanes, cut_off)
+        down = {label: down.get(pod, []) for label, pod in first.items()}
+    return charts.draw_lanes(time_axis, lanes, cut_off, down)
 
 
 def _list_all_members(run: RecordedRun) -> list[str]:

@@ -16,7 +16,14 @@ from faultlab_operator.judge.leaks.growth import measure_level
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report.svg import LinearScale, compute_ticks, element
 from faultlab_operator.report.templating import render
-from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, draw_chart, draw_value_axis
+from faultlab_operator.report.time_axis import (
+    BOTTOM,
+    TOP,
+    TimeAxis,
+    draw_chart,
+    draw_value_axis,
+    in_both_widths,
+)
 from faultlab_operator.runs.resource_usage import ContainerUsage, Resource, UsageRecord
 
 HEIGHT: Final = 190
@@ -110,6 +117,7 @@ def _describe(line: _Line, resource: Resource) -> str:
     return f"{text} (restarted)" if len(line.segments) > 1 else text
 
 
+@in_both_widths
 def _draw(lines: Sequence[_Line], resource: Resource, colours: dict[str, str], time_axis: TimeAxis) -> Markup:
     """Draws the chart of one resource over time, with a line for each container."""
     scale, unit = (2**20, "MiB") if resource is Resource.MEMORY else (1, "")

@@ -100,9 +100,18 @@ def _list_stages(record: FaultRecord, members: int) -> list[tuple[str, str, str,
         ("heal verified", verified, record.heal_verified_at),
     ]
     if record.began_at:
-        steps.insert(0, ("began", "the earliest moment at which it can have acted", record.began_at))
+        began = ("began", "the earliest moment at which it can have acted", record.began_at)
+        if record.injected_at and record.injected_at < record.began_at:
+            steps[:1] = [("armed", f"{injected}, and it waited for its moment", record.injected_at), began]
+        else:
+            steps.insert(0, began)
     return [
-        (name, "never" if at is None else at[11:26], _format_elapsed(record.onset, at), meaning)
+        (
+            name,
+            "never" if at is None else at[11:26],
+            "" if name == "armed" else _format_elapsed(record.onset, at),
+            meaning,
+        )
         for name, meaning, at in steps
     ]
 

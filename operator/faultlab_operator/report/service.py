@@ -23,6 +23,7 @@ from faultlab_operator.report.time_axis import (
     draw_chart,
     draw_linear_axis,
     draw_value_axis,
+    in_both_widths,
 )
 
 HEIGHT: Final = 230
@@ -93,6 +94,7 @@ class RequestCharts:
             [column.hanging for column in self._columns],
         )
 
+    @in_both_widths
     def draw_requests(self, time_axis: TimeAxis, highest: float | None = None) -> Markup:
         """Draws the served and the failed requests per second, and the number of hanging requests.
 
@@ -108,6 +110,7 @@ class RequestCharts:
         axis = draw_linear_axis(time_axis, y, 5, "requests/s")
         return draw_chart(time_axis, HEIGHT, "Requests per second over time", axis, body, with_labels=True)
 
+    @in_both_widths
     def draw_latency(self, time_axis: TimeAxis) -> Markup:
         """Draws the median and the maximum latency. The scale is logarithmic, because hangs are so long."""
         ordered = [sorted(column.latencies_ms) or [0.0] for column in self._columns]

@@ -1,9 +1,10 @@
 """The parts common to all time charts: the time axis, the fault's band, the lines of leader changes."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from textwrap import shorten
-from typing import NamedTuple
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import wraps
+from textwrap import shorten, wrap
+from typing import Any, NamedTuple
 
 from markupsafe import Markup
 
@@ -24,8 +25,14 @@ BAND_ROWS, BAND_ROW_HEIGHT = 4, 20
 """The rows of labels above a chart. A band that finds no room in them is named by its tooltip only."""
 UNIT_WIDTH = 92.0
 """The room for the unit, in the lowest of these rows."""
-MAX_LEFT_MARGIN = WIDTH // 4
-"""Longer names of members are cut."""
+MAX_LEFT_SHARE = 0.25
+"""The share of a chart's width that the names of its rows may take. Longer names lose their beginning."""
+NARROW_WIDTH = 360
+NARROW_LEFT = 52
+"""The width and the left margin of a chart on a phone."""
+TICK_SPACE = 93
+CAPTION_LETTER_WIDTH = 6.6
+CAPTION_LINE_HEIGHT = 14
 
 
 @dataclass(frozen=True)
@@ -60,16 +67,52 @@ class TimeAxis:
     """The room for the labels beside the charts, in pixels. See `compute_left_margin`."""
     caption: str = ""
     """What the axis shows, if that is not time."""
+    width: int = WIDTH
 
     @property
     def x(self) -> LinearScale:
         """The scale that converts seconds on the history's clock to x coordinates."""
-        return LinearScale(self.start_s, self.end_s, self.left, WIDTH - RIGHT)
+        return LinearScale(self.start_s, self.end_s, self.left, self.right)
+
+    @property
+    def right(self) -> int:
+        """The x coordinate of the axis' end."""
+        return self.width - RIGHT
+
+    def widen_margin(self, names: Sequence[str]) -> TimeAxis:
+        """Returns the axis with room for these names at its left."""
+        return replace(self, left=max(self.left, compute_left_margin(names, self.width)))
 
 
-def compute_left_margin(names: Sequence[str]) -> int:
-    """Returns the left margin that the longest of these names needs, between LEFT and MAX_LEFT_MARGIN."""
-    return min(MAX_LEFT_MARGIN, max([LEFT, *(round(16 + LETTER_WIDTH * len(name)) for name in names)]))
+def compute_left_margin(names: Sequence[str], width: int = WIDTH) -> int:
+    """Returns the left margin that the longest of these names needs in a chart of this width."""
+    needed = max([LEFT, *(round(16 + LETTER_WIDTH * len(name)) for name in names)])
+    return min(round(MAX_LEFT_SHARE * width), needed)
+
+
+def in_both_widths[**P](draw: Callable[P, Markup]) -> Callable[P, Markup]:
+    """Makes a function with a positional `TimeAxis` draw twice: for a wide screen or paper, and for a phone.
+
+    The page's style shows one of the two. Scaling one drawing would make its text unreadable.
+    """
+
+    def narrow(value: object) -> Any:
+        return replace(value, width=NARROW_WIDTH, left=NARROW_LEFT) if isinstance(value, TimeAxis) else value
+
+    @wraps(draw)
+    def draw_both(*args: P.args, **kwargs: P.kwargs) -> Markup:
+        for_phone = draw(*map(narrow, args), **kwargs)
+        both = Markup('<div class="for-wide">{}</div><div class="for-phone">{}</div>')
+        return both.format(draw(*args, **kwargs), for_phone)
+
+    return draw_both
+
+
+def draw_row_name(time_axis: TimeAxis, name: str, y: float) -> Markup:
+    """Draws a name in the left margin. One that is too long keeps its end, in which names of pods differ."""
+    room = round((time_axis.left - 12) / LETTER_WIDTH)
+    text = name if len(name) <= room else f"…{name[1 - room :]}"
+    return element("text", text, class_="tick", x=time_axis.left - 8, y=y, text_anchor="end")
 
 
 def draw_chart(
@@ -88,6 +131,7 @@ def draw_chart(
     """
     bottom = height - BOTTOM
     above = compute_headroom(time_axis) if with_labels else 0
+    below = CAPTION_LINE_HEIGHT * (len(_wrap_caption(time_axis)) - 1) + 2
     drawing = element(
         "svg",
         element("title", title),
@@ -98,7 +142,7 @@ def draw_chart(
         *_draw_marks(time_axis, bottom, with_labels=with_labels),
         *_draw_time_axis(time_axis, bottom),
         class_="chart",
-        viewBox=f"0 {-above} {WIDTH} {height + above}",
+        viewBox=f"0 {-above} {time_axis.width} {height + above + below}",
         role="img",
         **attributes,
     )
@@ -114,7 +158,7 @@ def draw_value_axis(time_axis: TimeAxis, labels: Sequence[tuple[float, str]], un
     """Draws the horizontal grid lines and the unit. `labels` are pairs of a y coordinate and a text."""
     lines: list[Markup] = []
     for y, label in labels:
-        lines.append(element("line", class_="grid", x1=time_axis.left, x2=WIDTH - RIGHT, y1=y, y2=y))
+        lines.append(element("line", class_="grid", x1=time_axis.left, x2=time_axis.right, y1=y, y2=y))
         lines.append(element("text", label, class_="tick", x=time_axis.left - 8, y=y + 4, text_anchor="end"))
     lines.append(element("text", unit, class_="unit", x=6, y=TOP - 10))
     return lines
@@ -128,16 +172,26 @@ def draw_linear_axis(time_axis: TimeAxis, y: LinearScale, tick_count: int, unit:
 
 def _draw_time_axis(time_axis: TimeAxis, bottom: float) -> list[Markup]:
     """Returns the SVG elements of the axis at height `bottom`: its line, labelled ticks and caption."""
-    elements = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=bottom, y2=bottom)]
-    for value in compute_ticks(time_axis.start_s - time_axis.zero_s, time_axis.end_s - time_axis.zero_s, 12):
+    elements = [element("line", class_="axis", x1=time_axis.left, x2=time_axis.right, y1=bottom, y2=bottom)]
+    count = max(6, time_axis.width // TICK_SPACE)
+    for value in compute_ticks(
+        time_axis.start_s - time_axis.zero_s, time_axis.end_s - time_axis.zero_s, count
+    ):
         x = time_axis.x(value + time_axis.zero_s)
         elements.append(element("line", class_="axis", x1=x, x2=x, y1=bottom, y2=bottom + 5))
         elements.append(
             element("text", f"{value:g}", class_="tick", x=x, y=bottom + 18, text_anchor="middle")
         )
-    label = time_axis.caption or f"seconds since {time_axis.zero}"
-    elements.append(element("text", label, class_="unit", x=WIDTH - RIGHT, y=bottom + 31, text_anchor="end"))
+    for row, line in enumerate(_wrap_caption(time_axis)):
+        y = bottom + 32 + CAPTION_LINE_HEIGHT * row
+        elements.append(element("text", line, class_="unit", x=time_axis.right, y=y, text_anchor="end"))
     return elements
+
+
+def _wrap_caption(time_axis: TimeAxis) -> list[str]:
+    """Returns the lines below the axis that say what it shows."""
+    caption = time_axis.caption or f"seconds since {time_axis.zero}"
+    return wrap(caption, int(time_axis.right / CAPTION_LETTER_WIDTH))
 
 
 class _Span(NamedTuple):
@@ -153,8 +207,8 @@ class _Label(NamedTuple):
     text: str
     row: int
     """The row above the chart. 0 is next to it."""
-    at_end: bool
-    """Whether the text ends where its band does, because there is no room to begin with it."""
+    end: float | None
+    """Where the text ends, if there is no room for it to begin with its band."""
 
 
 def _find_visible_spans(time_axis: TimeAxis) -> list[_Span]:
@@ -191,31 +245,32 @@ def _lay_out_labels(time_axis: TimeAxis) -> list[_Label]:
     labels: list[_Label] = []
     free_from = [UNIT_WIDTH] + [0.0] * (BAND_ROWS - 1)
     for span in _find_visible_spans(time_axis):
-        text = shorten(span.label, MAX_LABEL, placeholder=" …", break_on_hyphens=False)
+        letters = min(MAX_LABEL, int(time_axis.width / LETTER_WIDTH))
+        text = shorten(span.label, letters, placeholder=" …", break_on_hyphens=False)
         width = LETTER_WIDTH * len(text)
-        at_end = span.left + width > WIDTH
-        left = min(span.left, span.right - width) if at_end else span.left
-        right = span.right if at_end else max(span.right, span.left + width)
+        end = max(span.right, width) if span.left + width > time_axis.width else None
+        left = span.left if end is None else min(span.left, end - width)
+        right = max(span.right, span.left + width) if end is None else end
         row = next((row for row, free in enumerate(free_from) if free <= left), None)
         if row is not None:
             free_from[row] = right + 2 * LETTER_WIDTH
-            labels.append(_Label(span, text, row, at_end))
+            labels.append(_Label(span, text, row, end))
     return labels
 
 
 def _draw_band_labels(time_axis: TimeAxis) -> list[Markup]:
     """Draws the bands' labels, each underlined for the time of its fault to tell overlapping bands apart."""
     elements: list[Markup] = []
-    for span, text, row, at_end in _lay_out_labels(time_axis):
+    for span, text, row, end in _lay_out_labels(time_axis):
         y = TOP - 3 - BAND_ROW_HEIGHT * row
-        x, anchor = (span.right, "end") if at_end else (span.left, "start")
+        x, anchor = (span.left, "start") if end is None else (end, "end")
         elements.append(element("line", class_="band-span", x1=span.left, x2=span.right, y1=y, y2=y))
         elements.append(element("text", text, class_="band-label", x=x, y=y - 5, text_anchor=anchor))
     return elements
 
 
 def _draw_marks(time_axis: TimeAxis, bottom: float, *, with_labels: bool) -> list[str]:
-    """Draws a line for each election. Labels that would overlap go one row lower, as far as there is room."""
+    """Draws a line for each mark. Labels that would overlap go one row lower, as far as there is room."""
     elements: list[str] = []
     free_from = [0.0] * LABEL_ROWS
     for mark in sorted(time_axis.marks, key=lambda mark: mark.at_s):
@@ -224,13 +279,13 @@ def _draw_marks(time_axis: TimeAxis, bottom: float, *, with_labels: bool) -> lis
         x = time_axis.x(mark.at_s)
         elements.append(element("line", class_="mark", x1=x, x2=x, y1=TOP, y2=bottom))
         width = LETTER_WIDTH * len(mark.label)
-        fits = x + width < WIDTH - RIGHT
-        left = x if fits else x - width
+        fits = x + width < time_axis.right
+        left = x if fits else max(time_axis.left, x - width)
         row = next((row for row, free in enumerate(free_from) if free <= left), None)
         if not with_labels or row is None:
             continue
         free_from[row] = left + width + 12
-        position = {"x": x + 5 if fits else x - 5, "y": TOP + 12 + 15 * row}
+        position = {"x": x + 5 if fits else left + width - 5, "y": TOP + 12 + 15 * row}
         anchor = "start" if fits else "end"
         elements.append(element("text", mark.label, class_="mark-label", text_anchor=anchor, **position))
     return elements

@@ -36,6 +36,8 @@ export const getGutterWidth = (width: number, remPx: number): number => Math.rou
 
 export class Timeline {
   readonly root: HTMLElement;
+  /** The heading, the slider and the buttons. */
+  readonly controls: HTMLElement;
   /** The id of the system to show, or undefined for all systems. */
   #selectedSystem: string | undefined;
   readonly #systemSelect = el("select", { "aria-label": "Systems on the timeline", hidden: true });
@@ -83,15 +85,12 @@ export class Timeline {
         el("span", {}, "from when a request was due to be sent")),
       this.#latency.root, this.#cursor, this.#hover, this.#tip,
     );
-    this.root = el(
-      "section", { class: "card timeline", "aria-label": "Timeline" },
-      el("header", {}, this.#heading, this.#slider,
-        el("div", { class: "tools" }, this.#systemSelect, this.#play, this.#live, speed,
-          drawButton("−", "Show more time", () => player.zoom(ZOOM_FACTOR, this.#getZoomAnchorMs(getMiddleMs()), this.#getMaxWidthMs())),
-          drawButton("+", "Show less time", () => player.zoom(1 / ZOOM_FACTOR, this.#getZoomAnchorMs(getMiddleMs()), this.#getMaxWidthMs())),
-          drawButton("All", "Show all time", () => void this.loadOlder().then(() => player.fit(this.getFirstMs(), this.getEndMs()))))),
-      this.#axis,
-    );
+    this.controls = el("header", {}, this.#heading, this.#slider,
+      el("div", { class: "tools" }, this.#systemSelect, this.#play, this.#live, speed,
+        drawButton("−", "Show more time", () => player.zoom(ZOOM_FACTOR, this.#getZoomAnchorMs(getMiddleMs()), this.#getMaxWidthMs())),
+        drawButton("+", "Show less time", () => player.zoom(1 / ZOOM_FACTOR, this.#getZoomAnchorMs(getMiddleMs()), this.#getMaxWidthMs())),
+        drawButton("All", "Show all time", () => void this.loadOlder().then(() => player.fit(this.getFirstMs(), this.getEndMs())))));
+    this.root = el("section", { class: "card timeline", "aria-label": "Timeline" }, this.controls, this.#axis);
     this.#addListeners();
     onColourSchemeChange(() => [this.#rates, this.#latency].forEach((chart) => chart.invalidate()));
   }
