@@ -127,6 +127,17 @@ function enableCausalOrder(rows: NodeListOf<HTMLTableRowElement>): void {
   rows[0]?.closest("details")?.before(el("p", { class: "hint" }, HINT));
 }
 
+/** A table with more columns than this does not fit a phone. */
+const MAX_PHONE_COLUMNS = 5;
+
+/** Gives each cell of a wide table its column's heading, which a phone shows beside it. */
+function labelCells(table: HTMLTableElement): void {
+  const headings = [...(table.tHead?.rows[0]?.cells ?? [])].map((cell) => cell.textContent ?? "");
+  if (headings.length <= MAX_PHONE_COLUMNS) return;
+  table.classList.add("many-columns");
+  for (const cell of table.querySelectorAll("td")) cell.dataset.heading = headings[cell.cellIndex];
+}
+
 function enableCopyButton(button: HTMLButtonElement): void {
   const text = button.parentElement?.querySelector("pre");
   if (!text) return;
@@ -148,6 +159,7 @@ if (!/\/runs\/\d+-[^/]+\/report\.html$/.test(location.pathname)) document.queryS
 enableSourceFilters(document.querySelectorAll(".filters input"));
 enableCausalOrder(document.querySelectorAll("tr[data-clocks]"));
 document.querySelectorAll<HTMLButtonElement>("button.copy").forEach(enableCopyButton);
+document.querySelectorAll<HTMLTableElement>(".scroll > table:not([class])").forEach(labelCells);
 // Collapsed sections cannot be opened on paper.
 addEventListener("beforeprint", () => document.querySelectorAll("details.paper").forEach((details) => details.setAttribute("open", "")));
 addHeatTooltips(document.querySelectorAll("svg[data-heat]"));

@@ -268,7 +268,7 @@ def _format_band_label(fault: FaultRecord, record: RunRecord) -> str:
 def draw_role_lanes(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     """Draws a lane for each member, with the role that it believed it had, and when it was cut off or down.
 
-    Members that had no role and were not cut off are left out, and of many pods only some are drawn.
+    Members with none of these are left out, and of many pods only some are drawn.
     """
     roles = build_role_lanes(run.events, _list_all_members(run), time_axis.start_s, time_axis.end_s)
     cut_off: dict[str, list[tuple[float, float]]] = {}
@@ -294,7 +294,7 @@ def draw_role_lanes(run: RecordedRun, time_axis: TimeAxis) -> Markup:
         if state != "unready":
             end_s = time_axis.end_s if until_ms is None else (until_ms - zero_ms) / 1000
             down.setdefault(member, []).append(((from_ms - zero_ms) / 1000, end_s))
-    active = {member: lane for member, lane in roles.items() if lane or member in cut_off}
+    active = {member: lane for member, lane in roles.items() if lane or member in cut_off or member in down}
     lanes = active or roles
     if len(lanes) > MAX_NAMED and run.record.workloads:
         first = pods.pick_representatives(lanes, cut_off, run.record.workloads)

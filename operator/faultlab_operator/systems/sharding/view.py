@@ -13,10 +13,10 @@ from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, parse_time, pars
 from faultlab_operator.systems.sharding.load_series import LoadSeries
 
 STEP_NS: Final = NS_PER_S // 2
-"""The time between two views of a replay, which is that between two reports of a node."""
+"""The time between two views of a replay, about that between two reports of a node."""
 LIVE_LAG_MS: Final = 1250
-"""A status has the rates of the second before each node's report, which is a quarter of a second old on
-average."""
+"""A status has the rates of the second before each node's report, and reaches the page about a quarter of
+a second later."""
 
 DRAWING: Final = Drawing(
     picture="sharding",

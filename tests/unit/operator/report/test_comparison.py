@@ -70,7 +70,7 @@ def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> N
     before = before._replace(verdict=old)
     after = after._replace(verdict=msgspec.structs.replace(old, failover_ms=4321.0, verdict="Fail"))
     page = render_comparison(before, after)
-    assert page.count("seconds since the fault began") == 4
+    assert page.count("seconds since the fault began") == 2 * 4  # Each chart is also drawn for a phone.
     positions = re.findall(r'class="band" x="([\d.]+)"', page)
     assert len(positions) >= 2
     assert len(set(positions)) == 1

@@ -15,7 +15,7 @@ from faultlab_operator.judge.linearizability import run_faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.report import comparison
-from faultlab_operator.report.heat import draw_heat_map as drawn
+from faultlab_operator.report.heat import draw_heat_map
 from faultlab_operator.report.page import render_report
 from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.runs.upgrade.events import add_facts
@@ -30,6 +30,11 @@ def made(events: list[RunEvent]) -> HeatMap:
     heat = build_heat_map(events)
     assert heat is not None
     return heat
+
+
+def drawn(heat: HeatMap, time_axis: TimeAxis, top: float) -> str:
+    """Returns the drawing for a wide screen."""
+    return str(draw_heat_map(heat, time_axis, top)).partition("for-phone")[0]
 
 
 def values(heat: HeatMap) -> dict[str, tuple[float | None, ...]]:
@@ -111,11 +116,11 @@ def test_a_report_has_the_map_with_its_decisions_and_a_comparison_has_both_in_th
         )
         both.append(comparison.JudgedRun(run, verdict))
     page = render_report(both[1].run, both[1].verdict)
-    assert page.count("<h2>Load of nodes and shards</h2>") == page.count(" data-heat=") == 1
+    assert page.count("<h2>Load of nodes and shards</h2>") == page.count(" data-heat=") / 2 == 1
     assert "<li>11.0 s: Split shard 3 at key k000120" in page
     assert "95%" in page
     compared = render_comparison(*both)
-    assert compared.count(" data-heat=") == 2
+    assert compared.count(" data-heat=") == 2 * 2  # Each is also drawn for a phone.
     assert compared.count("300 operations/s</span>") == 1
     assert "there was capacity for all" in compared
     assert "Load of nodes" not in render_report(both[0].run, msgspec.structs.replace(verdict, heat_maps=()))

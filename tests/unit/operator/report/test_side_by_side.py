@@ -80,7 +80,7 @@ def test_the_page_has_the_same_table_a_chart_of_each_run_and_links_to_their_repo
     page = file.read_text()
     cells = re.sub(r' data-run="[^"]*"', "", page)
     assert 'Stale reads</th><td class="shown">597</td><td class="">0</td><td class="">-</td>' in cells
-    assert page.count("<title>Operations per second over time") == len(runs)
+    assert page.count("<title>Operations per second over time") == 2 * len(runs)  # wide, and for a phone
     assert re.findall(r'href="([^"]+)">its report', page) == [
         f"run%20%23{nth}/report.html" for nth in range(3)
     ]

@@ -63,7 +63,8 @@ window.reader = {
   readFrames(zeroMs, times) {
     return times.map((at) => ({
       at: (seek(zeroMs + 1000 * at) - zeroMs) / 1000,
-      down: all(".replay .member.away").map((member) => member.getAttribute("aria-label").split(":")[0]),
+      // A paused holder of a lock keeps its colour, and gets the fault's sign.
+      down: all(".replay .member:is(.away, .holds.struck)").map((member) => member.getAttribute("aria-label").split(":")[0]),
       status: document.querySelector(".replay .status").textContent,
       nodes: Object.fromEntries(all(".replay .load-chart .row.node").map((row) => [
         row.firstChild.textContent,

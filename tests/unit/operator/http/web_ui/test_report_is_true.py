@@ -163,7 +163,9 @@ async def test_rates_outages_and_members_that_are_down(
     assert len({frame["sliderTop"] for frame in frames}) == 1, "the slider moved"
 
     if (lanes := await chromium.run("reader.readLanes()")) is not None:
-        assert [pytest.approx(lane, abs=TOLERANCE_S) for lane in lanes] == list(map(list, downtimes))
+        assert [pytest.approx(lane, abs=TOLERANCE_S) for lane in sorted(lanes)] == sorted(
+            map(list, downtimes)
+        )
     assert not chromium.complaints
 
 

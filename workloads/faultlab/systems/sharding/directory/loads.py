@@ -44,12 +44,15 @@ class LoadSamples:
         interval = sample.latest or LoadInterval(sample.node, 0.5, sample.served, sample.refused, {})
         self._intervals.setdefault(sample.node, deque(maxlen=MAX_INTERVALS)).append((now_s, interval))
 
-    def list_intervals(self, after_s: float, now_s: float) -> tuple[LoadInterval, ...]:
-        """Returns the intervals that have arrived after `after_s`, each with its age."""
+    def list_intervals(self, since_s: float, now_s: float) -> tuple[LoadInterval, ...]:
+        """Returns the intervals that have arrived since `since_s`, each with its age.
+
+        One that arrived at that very time is included: it may have come just after the previous call.
+        """
         return tuple(
             msgspec.structs.replace(interval, age_s=round(now_s - at_s, 3))
             for at_s, interval in chain.from_iterable(self._intervals.values())
-            if at_s > after_s
+            if at_s >= since_s
         )
 
     def get_last_second(self, node: str) -> tuple[float, float]:

@@ -46,7 +46,7 @@ def test_the_intervals_and_the_last_second_follow_the_load_at_once_while_the_mea
         if operations == 40:
             meter.count_refusal()
         loads.add(half / 2, decode_sample(encode_sample(meter.sample(half / 2, {7: 1}))))
-    intervals = loads.list_intervals(1.0, 2.75)
+    intervals = loads.list_intervals(1.5, 2.75)
     assert [(interval.age_s, interval.served, interval.refused) for interval in intervals] == [
         (1.25, 80, 2), (0.75, 20, 0), (0.25, 20, 0),
     ]  # fmt: skip
