@@ -179,7 +179,7 @@ class ShardsAdapter(Adapter):
     def on_traffic_end(self) -> None:
         """Saves the load that the directory's leader has measured, if there is a leader."""
         if director := self.simulation.find_leader():
-            self._load = director.node.loads.to_heat_map_column(director.node.now_s())
+            self._load = director.node.loads.summarize(director.node.now_s())
 
     def describe_changes(self) -> str:
         """Returns sentences on moved shards, newly cached keys and a new directory leader since the last

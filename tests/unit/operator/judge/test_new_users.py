@@ -188,7 +188,7 @@ def test_the_report_draws_what_was_recorded_and_nothing_else(tmp_path):
         judge_directory(run.write(tmp_path / name))
         page = (tmp_path / name / "report.html").read_text()
         assert [title in page for title in titles] == [is_drawn] * 2
-        assert page.count('<path class="gone"') == 2 * is_drawn
+        assert page.count('<path class="gone"') == 2 * 2 * is_drawn  # Each chart is also drawn for a phone.
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ def test_a_check_of_the_pods_passes_only_if_there_were_requests(tmp_path: Path) 
     for users in (10, 0):
         run = service_run(lambda *_: OK, "{check: restarts, atMost: '0'}", users=users)
         run.change(restarts=RestartsRecord(START))
-        verdict = judged(run, tmp_path / str(users))
+        (folder := tmp_path / str(users)).mkdir()
+        verdict = judged(run, folder)
         results.append((verdict.verdict, {check.result for check in verdict.checks}))
     assert results == [("Pass", {"pass"}), ("Inconclusive", {"unknown"})]

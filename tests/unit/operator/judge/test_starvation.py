@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.history.events import Event
 from faultlab_chaos.contract.cpu import CpuCounters, RunQueue
-from faultlab_operator.replay.playback import _rebuild_fault_manifest
+from faultlab_operator.replay.outages import rebuild_fault_manifest
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 from faultlab_operator.scenario.collection.cpu_sampler import MachineMeter
 
@@ -164,7 +164,7 @@ def test_the_verdict_states_the_length_of_an_extended_fault(tmp_path: Path) -> N
     run = failover_run(500, timeline=[entry])
     run.change(faults=(replace(run.record.faults[0], spec={"duration": "10s"}),))
     find_mention(recounted(run, tmp_path).notes, "extended", "6s", "10s")
-    replayed = _rebuild_fault_manifest(replace(run.record, scenario="raft"), run.record.faults[0])
+    replayed = rebuild_fault_manifest(replace(run.record, scenario="raft"), run.record.faults[0])
     assert replayed["spec"]["duration"] == "10s"
 
 

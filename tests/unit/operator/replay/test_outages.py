@@ -18,7 +18,7 @@ FLAP = (FaultGap(1, at(12 * S), at(16 * S)),)
 def make_record(spec: dict[str, Any], **fields: Any) -> RunRecord:
     """Returns a run with a fault on `web-0` from 10 s to 20 s."""
     spec = {"selector": {"system": {"kind": "ExistingSystem", "name": "shop"}}, "duration": "10s", **spec}
-    times = (at(10 * S), at(10 * S), at(20 * S), at(21 * S))
+    times = (at(10 * S), at(12 * S), at(20 * S), at(21 * S))
     fault = FaultRecord("fault", "ProcessFault", *times, onsets={"web-0": at(10 * S)}, spec=spec, **fields)
     return RunRecord("s", "lab", "embedded", 1, at(0), {}, faults=(fault,))
 

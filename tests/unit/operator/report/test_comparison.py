@@ -71,7 +71,8 @@ def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> N
     after = after._replace(verdict=msgspec.structs.replace(old, failover_ms=4321.0, verdict="Fail"))
     page = render_comparison(before, after)
     assert page.count("seconds since the fault began") == 2 * 4  # Each chart is also drawn for a phone.
-    positions = re.findall(r'class="band" x="([\d.]+)"', page)
+    wide = "".join(re.findall(r'<div class="for-wide">.*?<div class="for-phone">', page, re.DOTALL))
+    positions = re.findall(r'class="band" x="([\d.]+)"', wide)
     assert len(positions) >= 2
     assert len(set(positions)) == 1
     assert "4,321 ms" in page

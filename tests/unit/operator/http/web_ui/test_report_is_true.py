@@ -121,7 +121,7 @@ def assert_rate(drawn: float, times: Sequence[float], middle: float, seconds: fl
     """Asserts that a rate is that of so many seconds of the history, within a second of `middle`."""
     starts = [middle - seconds / 2 + TOLERANCE_S * tenth / 10 for tenth in range(-10, 11)]
     rates = [(bisect_left(times, start + seconds) - bisect_left(times, start)) / seconds for start in starts]
-    # Nothing at all may be drawn in an outage. Otherwise a few operations may fall on the other side of an edge.
+    # Nothing may be drawn in an outage. Otherwise a few operations may fall on either side of an edge.
     slack = 0.15 * max(rates) + 3 if max(rates) else 0.1
     assert min(rates) - slack <= drawn <= max(rates) + slack, f"{what} at {middle:.1f} s"
 
