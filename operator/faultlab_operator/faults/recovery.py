@@ -84,20 +84,26 @@ async def report_recovery(services: Services, fault: FaultResource, write: Fault
 async def _find_targets(services: Services, fault: FaultResource) -> dict[str, Object | None]:
     """Returns the pods that have to run after the fault, by name; None for one that does not exist.
 
-    A pod that has left its system, or whose system is gone, does not have to.
+    A pod that has left its system, or whose system is gone or replaced, does not have to.
     """
     kind = FAULTS[fault.kind_name]
     cache = services.cache
     namespace = fault.target_namespace
     system = fault.spec.selector and fault.spec.selector.system
-    if system and cache.get(system.kind, namespace, system.name) is None:
-        return {}
+    if system:
+        current = cache.get(system.kind, namespace, system.name)
+        if current is None or _is_successor(current, fault):
+            return {}
     if (api := kind.get_api(fault)) is not None and api.find_successors is not None:
         return await api.find_successors(services.kube, fault, services.clock.now())
     try:
-        members = find_scope(fault, cache).members
+        scope = find_scope(fault, cache)
     except NotYet, Refusal:
-        members = ()
+        members: tuple[str, ...] = ()
+    else:
+        members = scope.members
+        if (current := cache.get(*scope.system)) and _is_successor(current, fault):
+            return {}
     # A fault on links involves every member, so it answers only for those that were restarted under it.
     names = {pod.name for pod in fault.status.restarts} if fault.spec.on_links else kind.touches(fault)
     targets: dict[str, Object | None] = {}
@@ -106,6 +112,13 @@ async def _find_targets(services: Services, fault: FaultResource) -> dict[str, O
         if name in members or (pod is not None and not is_terminating(pod)):
             targets[name] = pod
     return targets
+
+
+def _is_successor(system: Object, fault: FaultResource) -> bool:
+    """Returns whether the system was created after the fault's injection, so the fault hit another one."""
+    created_at = system["metadata"].get("creationTimestamp")
+    injected_at = fault.status.injected_at
+    return bool(created_at and injected_at and parse_time(created_at) > parse_time(injected_at))
 
 
 def _explain_absence(pod: Object | None, healed: datetime, now: datetime, *, must_be_ready: bool) -> str:

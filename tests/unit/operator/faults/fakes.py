@@ -20,6 +20,7 @@ from faultlab_chaos.contract.wire import (
     ProbeSocket,
     WantedInjections,
 )
+from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key, Settings, SystemClock
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.faults.errors import AgentError
@@ -308,7 +309,9 @@ def make_lab(clock: Clock | None = None) -> Lab:
     kube.put({"kind": "Namespace", "metadata": {"name": NAMESPACE, "namespace": "", "labels": labels}})
     system = {"kind": "RaftCluster", "name": "demo"}
     for kind, spec in (("RaftCluster", {"replicas": 5}), ("LoadTest", {"system": system})):
-        kube.put({"kind": kind, "metadata": {"name": "demo", "namespace": NAMESPACE}, "spec": spec})
+        created = format_time(services.clock.now())
+        metadata = {"name": "demo", "namespace": NAMESPACE, "creationTimestamp": created}
+        kube.put({"kind": kind, "metadata": metadata, "spec": spec})
     for index, name in enumerate(MEMBERS):
         lab.pod(name, f"10.0.0.{index + 1}", f"node-{index % 2}")
     lab.pod("demo-load", "10.0.0.9", "node-0", component="load")

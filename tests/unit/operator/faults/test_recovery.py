@@ -70,6 +70,19 @@ async def test_a_target_that_stays_down_is_reported_until_it_is_back(lab: Steppe
     assert await lab.reconciler.reconcile(key) is None
 
 
+async def test_a_new_system_of_the_same_name_is_no_target(lab: SteppedLab) -> None:
+    key = await run_until_healed(lab)
+    assert (await lab.step(key, 60))["reason"] == "TargetDown"
+    system = lab.cache.get("RaftCluster", NAMESPACE, "demo")
+    assert system is not None
+    metadata = {**system["metadata"], "creationTimestamp": format_time(lab.clock.now())}
+    lab.kube.put({**system, "metadata": metadata})
+    set_container(lab, running=True, ready=True)
+    await lab.step(key, 60)
+    assert lab.conditions(key)["Recovered"] == "Unknown"
+    assert_mentions(lab.message(key, "Recovered"), "left")
+
+
 async def test_a_target_in_a_crash_loop_is_not_back_although_it_is_ready_between_crashes(
     lab: SteppedLab,
 ) -> None:
