@@ -17,19 +17,28 @@ from faultlab_embedded.apiserver.backend import NodeBackend
 from faultlab_embedded.apiserver.formats import errors_as_status
 from faultlab_embedded.apiserver.subresources.proxy import Proxy, parse_address
 from faultlab_embedded.apiserver.target import parse_target
-from faultlab_embedded.store.errors import Forbidden
+from faultlab_embedded.store.errors import Forbidden, NotFound, ServiceUnavailable
 from faultlab_embedded.store.registry import Registry
 
 METHODS = ("GET", "HEAD", "POST")
 MAX_BODY_BYTES = 1024 * 1024
+STOPPED_EVENT = b"\n\nevent: stopped\ndata:\n\n"
+"""Ends the front's event streams when the world stops. The front cannot tell that from its own restart."""
+_WAITING_PAGE = (
+    "<!doctype html><title>Faultlab</title><p>The lab's operator does not answer. Trying again.</p>"
+    "<script>setTimeout(() => location.reload(), 1000)</script>"
+)
+"""It needs a script, because browsers do not refresh an address with a fragment, such as the token's link."""
 _LOOPBACK_NAMES = ("127.0.0.1", "localhost", "::1")
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
-def build_pages(registry: Registry, backend: NodeBackend, front: str = "") -> web.Application:
+def build_pages(
+    registry: Registry, backend: NodeBackend, front: str = "", is_stopping: Callable[[], bool] = bool
+) -> web.Application:
     """Builds the pages application; see the module's docstring. `front` is `NAMESPACE/POD:PORT`."""
-    proxy = Proxy(registry, backend)
+    proxy = Proxy(registry, backend, lambda: STOPPED_EVENT if is_stopping() else b"")
     namespace, _, pod = front.partition("/")
 
     async def forward(request: web.Request) -> web.StreamResponse:
@@ -40,7 +49,12 @@ def build_pages(registry: Registry, backend: NodeBackend, front: str = "") -> we
         return await proxy.handle(request, target)
 
     async def forward_to_front(request: web.Request) -> web.StreamResponse:
-        return await proxy.forward_to_pod(request, namespace, pod)
+        try:
+            return await proxy.forward_to_pod(request, namespace, pod)
+        except NotFound, ServiceUnavailable:
+            if "text/html" in request.headers.get("Accept", ""):
+                return web.Response(status=503, text=_WAITING_PAGE, content_type="text/html")
+            return web.Response(status=503, text="The lab's operator does not answer.\n")
 
     app = web.Application(middlewares=[errors_as_status, reject_cross_site], client_max_size=MAX_BODY_BYTES)
     path = "/api/v1/{tail:namespaces/[^/]+/(?:pods|services)/[^/]+/proxy(?:/.*)?}"

@@ -208,7 +208,8 @@ class _World:
         app = build_app(registry, kubelet, ApiServerSettings(tokens=creds.tokens, private_pod_network=True))
         api = web.AppRunner(app, shutdown_timeout=SHUTDOWN_TIMEOUT_S, handle_signals=False)
         pages = web.AppRunner(
-            build_pages(registry, kubelet, self._config["front"]), shutdown_timeout=SHUTDOWN_TIMEOUT_S
+            build_pages(registry, kubelet, self._config["front"], self._stop.is_set),
+            shutdown_timeout=SHUTDOWN_TIMEOUT_S,
         )
         self._runners = [api, pages]
         for runner in self._runners:

@@ -5,7 +5,7 @@ proxy does not rewrite links in HTML, so pages behind it must use relative links
 """
 
 import contextlib
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -60,9 +60,15 @@ def parse_address(text: str) -> ProxyAddress:
 
 
 class Proxy:
-    """Handlers of pods/proxy and services/proxy."""
+    """Handlers of pods/proxy and services/proxy.
 
-    def __init__(self, registry: Registry, backend: NodeBackend) -> None:
+    When a pod's stream of server-sent events ends, the proxy appends what `get_last_event` returns.
+    """
+
+    def __init__(
+        self, registry: Registry, backend: NodeBackend, get_last_event: Callable[[], bytes] = bytes
+    ) -> None:
+        self._get_last_event = get_last_event
         self._registry = registry
         self._backend = backend
         self._client: aiohttp.ClientSession | None = None
@@ -184,7 +190,15 @@ class Proxy:
                 f"error trying to reach service: {str(error) or type(error).__name__}"
             ) from error
         async with upstream:
-            return await _stream(request, upstream)
+            return await _stream(request, upstream, self._read_body(upstream))
+
+    async def _read_body(self, upstream: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
+        """Yields the body of a pod's response, until the pod closes it or fails."""
+        with contextlib.suppress(aiohttp.ClientError):
+            async for chunk in upstream.content.iter_any():
+                yield chunk
+        if upstream.content_type == "text/event-stream" and (last_event := self._get_last_event()):
+            yield last_event
 
 
 def _get_raw_query(request: web.Request) -> str:
@@ -193,7 +207,9 @@ def _get_raw_query(request: web.Request) -> str:
     return f"?{raw}" if raw else ""
 
 
-async def _stream(request: web.Request, upstream: aiohttp.ClientResponse) -> web.StreamResponse:
+async def _stream(
+    request: web.Request, upstream: aiohttp.ClientResponse, body: AsyncIterator[bytes]
+) -> web.StreamResponse:
     """Streams the pod's response to the client, without the hop-by-hop headers."""
     response = web.StreamResponse(status=upstream.status, reason=upstream.reason)
     for key, value in upstream.headers.items():
@@ -201,6 +217,5 @@ async def _stream(request: web.Request, upstream: aiohttp.ClientResponse) -> web
             response.headers.add(key, value)
     await response.prepare(request)
     # Either side closes the other: the client by disconnecting, the pod by closing or failing.
-    with contextlib.suppress(aiohttp.ClientError):
-        await stream_chunks(request, response, aiter(upstream.content.iter_any()))
+    await stream_chunks(request, response, body)
     return response

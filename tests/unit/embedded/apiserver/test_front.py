@@ -15,6 +15,10 @@ async def pod() -> AsyncIterator[int]:
     """The port of a program that says what it was asked."""
 
     async def say(request: web.Request) -> web.Response:
+        if request.path == "/stream":
+            stream = web.Response(text="data: 1\n\n", content_type="text/event-stream")
+            stream.enable_chunked_encoding()
+            return stream
         body = await request.text()
         return web.json_response(
             [request.method, request.path_qs, body, request.headers.get("X-Forwarded-Host")]
@@ -43,6 +47,27 @@ async def test_all_short_paths_are_the_fronts(api: Any, pages: TestClient[Any, A
     assert await (await pages.get("/")).json() == ["GET", "/", "", here]
     assert await (await pages.get("/v1/a%20b?x=1")).json() == ["GET", "/v1/a%20b?x=1", "", here]
     assert await (await pages.post("/v1/x", data="do")).json() == ["POST", "/v1/x", "do", here]
+
+
+async def test_a_browser_is_told_to_try_again_while_the_front_is_away(
+    api: Any, pages: TestClient[Any, Any]
+) -> None:
+    unreachable = await pages.get("/", headers={"Accept": "text/html"})
+    assert (unreachable.status, "reload" in await unreachable.text()) == (503, True)
+    api.registry.delete("pods", "default", "p")
+    assert (await pages.get("/v1/lab")).status == 503
+
+
+@pytest.mark.usefixtures("pages")
+@pytest.mark.parametrize("is_stopping", [False, True])
+async def test_a_stream_ends_with_an_event_only_if_the_world_stops(
+    api: Any, pod: int, is_stopping: bool
+) -> None:
+    api.node.reachable.add("p")
+    app = build_pages(api.registry, api.node, f"default/p:{pod}", lambda: is_stopping)
+    async with TestClient(TestServer(app, host="127.0.0.1")) as client:
+        assert ("event: stopped" in await (await client.get("/stream")).text()) == is_stopping
+        assert await (await client.get("/")).json()
 
 
 async def test_the_api_is_not_reached_by_it(api: Any, pages: TestClient[Any, Any]) -> None:
