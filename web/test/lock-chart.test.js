@@ -32,10 +32,10 @@ const during = (fault) => [{ beganMs: 1000, endedMs: 11_000, ...fault }];
 test("a missing majority explains an outage for as long as the cut lasts, and a minority explains nothing", () => {
   const isolate = (count) => during({ edges: cutBetween(SERVERS.slice(0, count), [...SERVERS.slice(count), ...CLIENTS]) });
   for (const type of ["redlock", "etcd"]) {
-    assert.deepEqual(causesOf({ type, faults: isolate(3) }), [["2 of 5 servers reachable, 3 needed", 10_000]]);
+    assert.deepEqual(causesOf({ type, faults: isolate(3) }), [["2 of 5 servers reachable, a majority of 3 needed", 10_000]]);
     assert.deepEqual(causesOf({ type, faults: isolate(2) }), []);
   }
-  assert.deepEqual(causesOf({ faults: during({ makes: "killed", members: SERVERS.slice(1) }) }), [["1 of 5 servers reachable, 3 needed", 10_000]]);
+  assert.deepEqual(causesOf({ faults: during({ makes: "killed", members: SERVERS.slice(1) }) }), [["1 of 5 servers reachable, a majority of 3 needed", 10_000]]);
 });
 
 test("Redlock's clients need a majority themselves, and etcd's need one server that has a majority", () => {
@@ -47,7 +47,7 @@ test("Redlock's clients need a majority themselves, and etcd's need one server t
 
 test("a killed holder's lease explains the outage after the kill is over, but not after the lease", () => {
   const faults = [{ makes: "killed", members: ["holder"], beganMs: 1000, endedMs: 1200 }];
-  assert.deepEqual(causesOf({ faults, tenures: [tenure("holder", 900, 2900, { expired: true })] }), [["the killed holder’s lease is still running", 1900]]);
+  assert.deepEqual(causesOf({ faults, tenures: [tenure("holder", 900, 2900, { expired: true })] }), [["blocked by the killed holder’s lease", 1900]]);
 });
 
 test("a cut towards the pods of other locks is no fault of this one", () => {

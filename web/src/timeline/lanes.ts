@@ -172,11 +172,14 @@ export function drawLanes(context: CanvasRenderingContext2D, rows: Rows, dimensi
       const until = span.toMs ?? rows.endMs;
       if (!isVisible(span.fromMs, until)) continue;
       if (!span.reachable) {
-        const [left, barWidth] = drawBar(span.fromMs, until, colours.line, row / 2 - 0.5);
-        if (barWidth > fontSize * 6) {
-          context.clearRect(left, y + 2, fontSize * 5.6, row - 4);
-          drawLabel("no answer", left, barWidth, colours.soft);
-        }
+        const left = Math.max(gutter, x(span.fromMs));
+        const room = Math.min(width, x(until)) - left;
+        context.font = `500 ${fontSize}px ${colours.font}`;
+        const labelWidth = context.measureText("no answer").width + fontSize;
+        const lineFrom = labelWidth <= room ? labelWidth : 0;
+        context.fillStyle = colours.line;
+        context.fillRect(left + lineFrom, y + row / 2 - 0.5, room - lineFrom, 1);
+        drawLabel("no answer", left, room, colours.soft);
       } else if (span.pods) {
         const { up, all } = span.pods;
         const [left, barWidth] = drawBar(span.fromMs, until, up < all ? colours.candidate : colours.line, 3);

@@ -51,8 +51,9 @@ function drawOverlaps({ overlaps }: LockRow): Content {
   return overlaps ? [drawLine(`✗ ${overlaps === 1 ? "once" : `${formatNumber(overlaps)} times`}`, "bad"), drawRemark("the lock failed")] : [drawLine("never", "plain")];
 }
 
-function drawOutages({ longestOutageMs, unavailableMs, awayMs }: LockRow): Content {
-  if (longestOutageMs === undefined) return [drawLine("none", "plain")];
+function drawOutages({ longestOutageMs, unavailableMs, awayMs, outageCause }: LockRow): Content {
+  // The total counts an outage only once it has ended.
+  if (longestOutageMs === undefined) return [outageCause === undefined ? drawLine("none", "plain") : drawLine("ongoing", "warn")];
   return [
     drawLine(formatSeconds(longestOutageMs), "warn"),
     unavailableMs !== undefined && unavailableMs !== longestOutageMs && drawRemark(`the last: ${formatSeconds(unavailableMs)}`),

@@ -49,7 +49,7 @@ function describeMissingMajority({ type, pods }: Lock, faults: readonly Fault[],
   const total = pods.filter(isServer).length;
   const needed = Math.floor(total / 2) + 1;
   if (!clients.length || !total || reachable >= needed) return undefined;
-  return total === 1 ? "its only server is unreachable" : `${reachable} of ${total} servers reachable, ${needed} needed`;
+  return total === 1 ? "its only server is unreachable" : `${reachable} of ${total} servers reachable, a majority of ${needed} needed`;
 }
 
 /** Returns what keeps the clients from getting the lock at one time, if that is known. */
@@ -67,7 +67,7 @@ export function describeCauseAt(history: History, lock: Lock, atMs: number): str
     ?? findStop([...history.faults.values()].filter((fault) => mayConcern(fault, lock.system) && isKillDuring(fault, tenure, atMs)), holder, atMs);
   const isCutOff = describeMissingMajority({ ...lock, pods: [holder, ...pods.filter(isServer)] }, faults, atMs) !== undefined;
   const kind = stop ?? (isCutOff ? "cut-off" : undefined);
-  return kind ? `the ${kind} holder’s lease is still running` : "the holder’s lease is still running";
+  return `blocked by the ${kind ? `${kind} ` : ""}holder’s lease`;
 }
 
 const isKillDuring = ({ makes, beganMs = Infinity, endedMs = Infinity }: Fault, tenure: TenureSpan, atMs: number): boolean =>

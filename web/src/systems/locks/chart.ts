@@ -37,6 +37,16 @@ function drawBox(range: Range, kind: string, { fromMs, untilMs }: Interval, ...w
   return box;
 }
 
+/** Draws a box like `drawBox`, but with its label in the widest part that no late write's arrow crosses. */
+function drawCrossedBox(range: Range, kind: string, interval: Interval, writes: readonly Write[], ...wordings: string[]): HTMLElement[] {
+  const { fromMs, untilMs } = interval;
+  const crossingsMs = writes.map(({ atMs }) => atMs).filter((atMs) => fromMs < atMs && atMs < untilMs);
+  if (!crossingsMs.length) return [drawBox(range, kind, interval, ...wordings)];
+  const parts = [fromMs, ...crossingsMs].map((startMs, index) => ({ fromMs: startMs, untilMs: crossingsMs[index] ?? untilMs }));
+  const widest = parts.reduce((best, part) => (getLengthMs(part) > getLengthMs(best) ? part : best));
+  return [drawBox(range, kind, interval), drawBox(range, `${kind} label-only`, widest, ...wordings)];
+}
+
 const drawLane = (title: string, boxes: readonly HTMLElement[]): HTMLElement[] =>
   [el("span", { class: "lane-title", "aria-hidden": "true" }, title), el("div", { class: "track", "aria-hidden": "true" }, ...boxes)];
 
@@ -75,12 +85,12 @@ function drawTenures(range: Range, tenures: readonly Tenure[], writes: readonly 
   return drawn.flatMap((tenure, index) => {
     if (tenure.count) return [drawBox(range, "many", tenure)];
     const token = formatToken(tenure.token);
-    const bar = drawBox(range, "held", tenure, `has the lock, ${token}`, token, ...(tenure.token === undefined ? [] : [String(tenure.token)]));
-    if (!tenure.expired) return [bar];
+    const bar = drawCrossedBox(range, "held", tenure, writes, `has the lock, ${token}`, token, ...(tenure.token === undefined ? [] : [String(tenure.token)]));
+    if (!tenure.expired) return bar;
     const write = writes.find(({ own }) => own === tenure);
     const after = { fromMs: tenure.untilMs, untilMs: write?.atMs ?? drawn[index + 1]?.fromMs ?? range.toMs };
     const wordings = write ? ["lease ran out, but its write is still to come", "lease ran out, write still to come"] : [];
-    return [bar, drawBox(range, write ? "expired unaware" : "expired", after, ...wordings, "lease ran out", "expired")];
+    return [...bar, ...drawCrossedBox(range, write ? "expired unaware" : "expired", after, writes, ...wordings, "lease ran out", "expired")];
   });
 }
 
@@ -110,10 +120,10 @@ function drawLock(range: Range, chart: LockChart): HTMLElement {
   const writes = thinOut(chart.writes, (write) => toShare(range, write.atMs), MIN_WRITE_DISTANCE);
   const drawPod = (place: string): HTMLElement[] =>
     drawTenures(range, tenures.filter(({ member }) => lock.pods.some((pod) => pod.name === member && pod.place === place)), writes);
-  const waits = outages.map((outage) => {
+  const waits = outages.flatMap((outage) => {
     const wait = `wait ${formatSeconds(getLengthMs(outage))}`;
     const reasons = outage.causes.filter((cause) => explainsAll(cause, outage)).map(({ text }) => `${wait}: ${text}`);
-    return drawBox(range, "outage", outage, ...reasons, wait, "wait");
+    return drawCrossedBox(range, "outage", outage, writes, ...reasons, wait, "wait");
   });
   const clashes = thinOut(overlaps, (overlap) => toShare(range, overlap.fromMs), MIN_TENURE_DISTANCE).map((overlap) => drawBox(range, "clash", overlap));
   const tokens = hasTokens !== undefined && el("small", {}, hasTokens ? "fencing tokens" : "no fencing token");

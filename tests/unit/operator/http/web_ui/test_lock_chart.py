@@ -32,6 +32,13 @@ LATE_WRITES = """Object.fromEntries([...document.querySelectorAll('#picture [dat
 SPILLING_LABELS = """[...document.querySelectorAll('#picture .box > span')].filter(label =>
   label.checkVisibility() && label.scrollWidth > label.parentElement.clientWidth + 1
 ).map(label => label.innerText)"""
+CROSSED_LABELS = """[...document.querySelectorAll('#picture .box > span')].filter(label => {
+  const text = new Range();
+  text.selectNodeContents(label);
+  const {left, right, top, bottom} = text.getBoundingClientRect();
+  return [...document.querySelectorAll('#picture .write')].map(arrow => arrow.getBoundingClientRect())
+    .some(arrow => left < arrow.right && arrow.left < right && top < arrow.bottom && arrow.top < bottom - 3);
+}).map(label => label.innerText)"""
 
 
 @pytest.mark.slow
@@ -86,5 +93,5 @@ async def test_the_report_draws_each_late_write_on_a_screen_a_phone_and_paper(
         assert_mentions(" ".join(drawn["etcd"][:2]), "token 37", "3.3 s", "paused", "refused")
         # The holders got leases of 3 s at 10.5 s and 10.8 s, and both writes arrived at 19.1 s.
         assert [drawn["redis"][2], drawn["etcd"][2]] == pytest.approx([8.6 / 3, 8.3 / 3], abs=0.1)
-        assert await chromium.run(SPILLING_LABELS) == []
+        assert await chromium.run(SPILLING_LABELS) + await chromium.run(CROSSED_LABELS) == []
     assert chromium.complaints == []
