@@ -3,15 +3,15 @@
 import "./style.css";
 import "../../operator/faultlab_operator/http/assets/login.js";
 import { drawComparison } from "./views/compare.ts";
-import { TICK_MS } from "./model/contract.ts";
 import type { Change } from "./model/contract.ts";
 import { Actions } from "./views/actions.ts";
 import { el, setText, setAttribute, renderIfChanged } from "./ui/dom.ts";
 import { setWorld } from "./ui/world.ts";
 import { findCurrentRun } from "./model/state.ts";
-import { MAX_HISTORY_S, measureClockOffsetMs, followStream, fetchProofs, fetchReplay } from "./model/feed.ts";
+import { measureClockOffsetMs, followStream, fetchHistory, fetchProofs, fetchReplay } from "./model/feed.ts";
+import type { Connection } from "./model/feed.ts";
 import { Scope } from "./model/namespaces.ts";
-import { addSessionKey, fetchRefusal } from "./model/session.ts";
+import { fetchWithRetry } from "./model/request.ts";
 import { Panel } from "./ui/panel.ts";
 import { showPastRuns } from "./views/past-runs.ts";
 import { ProofsCard } from "./views/proofs.ts";
@@ -22,9 +22,6 @@ import { drawWaysIn } from "./views/ways-in.ts";
 import { formatTime } from "./model/format.ts";
 
 declare const loggedIn: Promise<boolean>;
-
-/** How long to wait for the older history to arrive. */
-const HISTORY_TIMEOUT_MS = 5000;
 
 async function showComparison(runs: [string, string]): Promise<void> {
   const status = el("p", { class: "stream", role: "status" }, "Loading two runs");
@@ -50,15 +47,15 @@ class Page {
   readonly #status = el("p", { class: "stream", role: "status" });
   readonly #locked = el("p", { class: "locked", hidden: true });
   #connected = false;
-  #stopFollowing: (() => void) | undefined;
-  #hasFullHistory = false;
-  #lastReceivedMs = 0;
+  /** When the stream broke off, by the lab's clock; 0 again once it has brought a change. */
+  #lostMs = 0;
+  #olderHistory: Promise<void> | undefined;
   #aheadMs = 0;
 
   constructor(private readonly run: string | null) {
     const view = (this.#view = new View(!run, (chosen) => this.#choose(chosen)));
     const { history, timeline } = view;
-    if (!run) timeline.getEndMs = () => Math.max(history.lastMs, this.#connected ? this.#getLabTimeMs() : 0);
+    if (!run) timeline.getEndMs = () => Math.max(history.lastMs, this.#connected ? this.#getLabTimeMs() : this.#lostMs);
     this.#proofs = new ProofsCard(fetchProofs, view);
     view.onDrawn = (state) => {
       this.#empty.hidden = !!run || !this.#connected || view.systems.childElementCount > 0;
@@ -100,8 +97,9 @@ class Page {
       setText(this.#status, "Connecting");
       void this.#actions.load();
       void measureClockOffsetMs().then((ms) => (this.#aheadMs = ms));
-      this.#follow();
-      this.#view.timeline.loadOlder = () => this.#loadFullHistory();
+      followStream(this.#receive, this.#showConnection);
+      // Without a connection, "All" shows what the page has.
+      this.#view.timeline.loadOlder = async () => (this.#connected ? (this.#olderHistory ??= this.#loadOlderHistory()) : undefined);
       return;
     }
     setText(this.#status, "Loading the run");
@@ -114,24 +112,27 @@ class Page {
     }
   }
 
-  #follow(backS?: number): void {
-    this.#stopFollowing?.();
-    this.#stopFollowing = followStream(this.#receive, (isConnected) => {
-      this.#connected = isConnected;
-      const { latest } = this.#view.history;
-      // `faultlab run` stops the world that it started as soon as the run has its verdict.
-      const hasStopped = !isConnected && latest.world === "embedded" && !!findCurrentRun(latest)?.verdict;
-      document.body.classList.toggle("stopped", hasStopped);
-      if (isConnected) void this.#showRefusal();
-      if (isConnected) return this.#showPlaybackStatus();
-      setText(this.#status, hasStopped ? "The run is over and the lab has stopped. The terminal says where the report is." : "Not connected. Trying again");
-      setAttribute(this.#status, "class", hasStopped ? "stream" : "stream off");
-    }, backS);
-  }
+  readonly #showConnection = (connection: Connection, silentMs = 0): void => {
+    if (this.#connected) this.#lostMs = this.#getLabTimeMs() - silentMs;
+    this.#connected = connection === "open";
+    this.#view.isDisconnected = connection === "lost";
+    document.body.classList.toggle("stopped", connection === "stopped");
+    if (this.#connected) {
+      void this.#showRefusal();
+      return this.#showPlaybackStatus();
+    }
+    let text = `Not connected${this.#lostMs ? ` since ${formatTime(this.#lostMs, 0)}` : ""}. Trying again`;
+    if (connection === "stopped") {
+      const isOver = !!findCurrentRun(this.#view.history.latest)?.verdict;
+      text = isOver ? "The run is over and the lab has stopped. The terminal says where the report is." : "The lab has stopped.";
+    }
+    setText(this.#status, text);
+    setAttribute(this.#status, "class", connection === "stopped" ? "stream" : "stream off");
+  };
 
   /** Says what is hidden without the token. A lab that has restarted may have a new one. */
   async #showRefusal(): Promise<void> {
-    const refusal = (this.#actions.refusal = await fetchRefusal(addSessionKey("login")));
+    const refusal = (this.#actions.refusal = (await fetchWithRetry("login", (response) => response.text()).catch(() => "")).trim());
     this.#locked.hidden = !refusal;
     setText(this.#locked, `Without the lab’s token, this page has no past runs, no actions, and only the systems that the lab runs itself. ${refusal}`);
   }
@@ -153,17 +154,10 @@ class Page {
     ]);
   }
 
-  /** Restarts the stream from the oldest change that the lab keeps, and resolves once it has caught up. */
-  async #loadFullHistory(): Promise<void> {
-    if (this.#hasFullHistory) return;
-    this.#hasFullHistory = true;
-    const beganMs = performance.now();
-    this.#follow(MAX_HISTORY_S);
-    // The history arrives in a burst and live changes a tick apart, so a pause means that the burst is over.
-    const hasCaughtUp = (now: number): boolean => this.#lastReceivedMs > beganMs && now - this.#lastReceivedMs > TICK_MS / 2;
-    while (!hasCaughtUp(performance.now()) && performance.now() < beganMs + HISTORY_TIMEOUT_MS) {
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+  async #loadOlderHistory(): Promise<void> {
+    // A scope follows the changes in order, so the older ones need their own.
+    const scope = new Scope(this.#scope.only, this.#scope.system);
+    this.#view.history.prepend((await fetchHistory()).flatMap((change) => scope.filter(change) ?? []));
   }
 
   #getLabTimeMs(): number {
@@ -172,10 +166,14 @@ class Page {
 
   readonly #receive = (received: Change): void => {
     const { history, player } = this.#view;
-    this.#lastReceivedMs = performance.now();
     const change = this.#scope.filter(received);
     if (!change) return;
-    if (change.type === "lab") setWorld(change.world ?? "");
+    if (change.type === "lab") {
+      setWorld(change.world ?? "");
+      // A stream that resumes fills in what was missed. One that begins anew cannot.
+      history.recordGap(this.#lostMs);
+    }
+    this.#lostMs = 0;
     history.record(change);
     if (player.following && change.atMs > this.#getLabTimeMs() - MAX_ANIMATED_AGE_MS) this.#view.animate(change);
   };

@@ -12,7 +12,7 @@ const marks = [
 
 test("only honest members make a fork, and only from the time of their decisions on", () => {
   const tracker = new MemoryTracker("g", byzantine.memory);
-  const alarms = (atMs) => byzantine.getAlarms({ memory: tracker.getAt(marks, 0, atMs) }, []);
+  const alarms = (atMs) => byzantine.getAlarms({ reported: {}, memory: tracker.getAt(marks, 0, atMs) }, []);
   assert.deepEqual(alarms(4), []);
   assert.match(alarms(5)[0], /^A fork: b and c/);
   assert.deepEqual(alarms(4), []);
@@ -24,6 +24,11 @@ test("a new group of the same name has no decisions", () => {
 });
 
 test("the primary is drawn as the leader, although its role does not say so", () => {
-  const getStatus = (name) => byzantine.getAppearance({ system: { leader: "a" }, memory: new Map() }, { name, reachable: true }, {}).status;
+  const getStatus = (name) => byzantine.getAppearance({ system: { leader: "a" }, reported: {}, memory: new Map() }, { name, reachable: true }, {}).status;
   assert.deepEqual(["a", "b"].map(getStatus), ["leader", undefined]);
+});
+
+test("a fork is shown from the members' reports, also without its events", () => {
+  const reported = { a: { picture: { value: "z", lied: true } }, b: { picture: { value: "x" } }, c: { picture: { value: "y" } } };
+  assert.match(byzantine.getAlarms({ reported, memory: new Map() }, [])[0], /^A fork: b and c/);
 });

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { describeFault } from "../node_modules/.tried/model/faults.js";
 import { History, makeLaneKey } from "../node_modules/.tried/model/history.js";
-import { applyChange, findRecentOverlaps, EMPTY, findActiveFaults } from "../node_modules/.tried/model/state.js";
+import { applyChange, describeRate, findRecentOverlaps, EMPTY, findActiveFaults } from "../node_modules/.tried/model/state.js";
 
 const file = new URL("../../tests/unit/operator/http/web-ui-example.json", import.meta.url);
 const { changes } = JSON.parse(readFileSync(file, "utf8"));
@@ -49,15 +49,64 @@ test("rates keep every operation, however wide their points are", () => {
   assert.ok(done > 1000);
   for (const step of [250, 1000, 5000]) {
     const rates = history.computeRates(history.firstMs, history.lastMs, step, [LOAD]);
-    const sum = rates.ok.reduce((total, rate) => total + (rate * step) / 1000, 0);
+    // The first and the last point have fewer ticks than fit into them.
+    const countTicks = (fromMs) => changes.filter(({ type, loads, atMs }) => type === "tick" && loads?.[LOAD] && fromMs < atMs && atMs <= fromMs + step).length;
+    const sum = rates.ok.reduce((total, rate, point) => total + (rate * countTicks(rates.at[point])) / 4, 0);
     assert.ok(Math.abs(sum - done) < 1, `${sum} of ${done} in steps of ${step} ms`);
   }
 });
 
-test("a stream that restarts from an earlier time replaces the history", () => {
-  const history = makeHistory([...changes, ...changes]);
-  assert.equal(history.marks.length, makeHistory().marks.length);
-  assert.equal(history.firstMs, changes[0].atMs);
+const snapshotAt = (atMs, state) => ({ type: "lab", atMs, systems: [...state.systems.values()], loads: [...state.loads.values()] });
+
+test("older changes go before the history, and nothing counts twice", () => {
+  const whole = makeHistory();
+  const seamMs = fault.beganMs - 1000;
+  const history = makeHistory([snapshotAt(seamMs, whole.getStateAt(seamMs)), ...changes.filter((change) => change.atMs > seamMs - 600 && (change.atMs > seamMs || change.type === "tick"))]);
+  history.prepend(changes);
+  const getRates = (of) => of.computeRates(whole.firstMs, whole.lastMs, 1000, [LOAD]);
+  assert.deepEqual([history.firstMs, history.marks, getRates(history)], [whole.firstMs, whole.marks, getRates(whole)]);
+});
+
+test("a restart of the operator leaves a gap, and what came before stays", () => {
+  const history = makeHistory(changes.filter((change) => change.atMs < fault.beganMs));
+  const { firstMs, lastMs, latest } = history;
+  const marks = [...history.marks];
+  const snapshot = snapshotAt(lastMs + 5100, latest);
+  const tickMs = 250 * Math.ceil(snapshot.atMs / 250) + 250;
+  const restarted = [...marks, { type: "tick", atMs: tickMs, loads: { [LOAD]: { ok: 10 } } }];
+  history.recordGap(lastMs + 100);
+  for (const change of [snapshot, ...restarted]) history.record(change);
+  history.prepend([{ type: "lab", atMs: lastMs - 3_600_000 }, ...snapshot.systems.map((system) => ({ ...system, atMs: snapshot.atMs })), ...restarted]);
+  assert.equal(history.firstMs, firstMs);
+  assert.deepEqual(history.marks.slice(0, -1), marks, "the members' past events came again");
+  assert.match(history.marks.at(-1).message, /no data .* 5\.0 s/);
+  const gapMs = lastMs + 2500;
+  assert.deepEqual(history.computeRates(gapMs, gapMs, 250, [LOAD]).ok.filter((rate) => rate !== null), []);
+  assert.equal(history.computeRates(tickMs - 1, tickMs, 1000, [LOAD]).ok[0], 40, "a point that is half in the gap does not dip");
+  assert.deepEqual([history.getStateAt(gapMs).isGap, history.latest.isGap], [true, false]);
+  for (const spans of history.lanes.values()) assert.deepEqual([spans.at(-2).toMs, spans.at(-1).fromMs], [lastMs + 100, snapshot.atMs]);
+});
+
+test("a member that a load's tick omits had no operations", () => {
+  const history = makeHistory([{ type: "tick", atMs: 250, loads: { load: { ok: 1 }, "load a": { ok: 1 } } }, { type: "tick", atMs: 500, loads: { load: {} } }]);
+  assert.deepEqual(history.computeRates(0, 500, 250, ["load a"]).ok, [4, 0, null]);
+});
+
+test("a rate is shown only while it is fresh", () => {
+  const state = applyChange(EMPTY, { type: "tick", atMs: 1000, loads: { l: { ok: 9 } } });
+  const describe = (phase, atMs) => describeRate(state, { id: "l", phase }, atMs);
+  assert.deepEqual([describe("running", 2000), describe("running", 9000), describe("stopped", 1000)], ["36 ops/s", "no data", "stopped"]);
+});
+
+test("a system inherits nothing from one of the same name, however the page learns of it", () => {
+  const make = (createdMs) => ({ type: "system", id: "s", kind: "Store", name: "demo", atMs: createdMs + 500, createdMs });
+  const gap = { type: "lab", atMs: 4000, isGap: true, systems: [make(1000)] };
+  for (const replacement of [[make(5000)], [{ type: "gone", id: "s", atMs: 5200 }, make(5000)], [gap, { type: "lab", atMs: 9000, systems: [make(5000)] }]]) {
+    const history = makeHistory([make(1000), { type: "tick", atMs: 2000, logs: { s: { a: { last: 7 } } } }, ...replacement]);
+    assert.deepEqual([history.latest.logs.size, history.latest.goneMs.get("s") > 2000], [0, true]);
+    const lines = history.marks.filter((mark) => mark.of).sort((a, b) => a.atMs - b.atMs).map((mark) => mark.message);
+    assert.deepEqual(lines, ["Store demo was created", "Store demo was deleted", "Store demo was created"]);
+  }
 });
 
 test("an hour is kept", () => {

@@ -23,6 +23,7 @@ import importlib
 from collections.abc import Awaitable, Callable, Mapping
 
 from aiohttp import web
+from aiohttp.typedefs import Handler, Middleware
 
 from faultlab.add_ons import load_add_on
 from faultlab_operator.core import WorkQueue
@@ -100,7 +101,7 @@ def build_pages(
     services: Services, store: RunStore, ready: ReadinessCheck, queue: WorkQueue | None
 ) -> web.Application:
     """Returns the application of the pages' port: web UI, manual, runs, health checks and metrics."""
-    app = _create_application(services, serves_loads=False)
+    app = _create_application(services, _make_startup_middleware(ready), serves_loads=False)
     live = LiveViews(services, store)
     artifacts = ArtifactHandlers(services, store, live)
     web_ui = WebUi(services, store)
@@ -133,15 +134,33 @@ def build_locust(services: Services, store: RunStore) -> web.Application:
     return app
 
 
-def _create_application(services: Services, *, serves_loads: bool) -> web.Application:
+def _create_application(services: Services, *middlewares: Middleware, serves_loads: bool) -> web.Application:
     """Returns an application that guards and authorizes requests, and adds the common headers."""
     settings = services.settings
     access = Access(services, serves_loads=serves_loads)
     guard = make_guard_middleware((settings.pages_url, settings.locust_url))
-    app = web.Application(middlewares=[guard, access.check])
+    app = web.Application(middlewares=[guard, *middlewares, access.check])
     app.add_routes(access.routes())
     app.on_response_prepare.append(add_headers)
     return app
+
+
+def _make_startup_middleware(ready: ReadinessCheck) -> Middleware:
+    """Returns a middleware that answers a page's requests for data with 503 until the operator has started.
+
+    Before that, the lab would seem empty and every token wrong.
+    """
+    has_started = False
+
+    @web.middleware
+    async def refuse_while_starting(request: web.Request, handler: Handler) -> web.StreamResponse:
+        nonlocal has_started
+        has_started = has_started or ready() is None
+        if not has_started and request.path.startswith(("/login", "/v1/lab", "/v1/runs")):
+            raise web.HTTPServiceUnavailable(text=f"the operator is starting: {ready()}\n")
+        return await handler(request)
+
+    return refuse_while_starting
 
 
 async def _handle_health_check(_request: web.Request) -> web.Response:

@@ -5,6 +5,7 @@ assumed to grow evenly in between, so that the ticks add up to its counts and fa
 """
 
 from collections import deque
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from faultlab.contract.load import LoadStatus
@@ -30,8 +31,6 @@ class Throughput:
 
     def __init__(self) -> None:
         self._samples: deque[_Sample] = deque(maxlen=MAX_SAMPLES)
-        self._emitted = (0, 0, 0)
-        """The sum of all ticks emitted so far."""
         self._sampled_ns = -1
         self._name: str | None = None
 
@@ -52,42 +51,35 @@ class Throughput:
         if status.name != self._name:
             self._name = status.name
             self._samples.clear()
-        if not self._samples:
-            self._emitted = totals
         self._samples.append(_Sample(at_ms, totals, status.window.p50_ms, status.window.p99_ms))
 
     def has_data_until(self, end_ms: int) -> bool:
         """Returns whether the samples cover the whole tick that ends at `end_ms`."""
         return bool(self._samples) and self._samples[-1].at_ms >= end_ms
 
-    def take_slice(self, end_ms: int) -> Slice:
-        """Returns the interpolated counts from the previous slice to `end_ms`, where the next begins.
+    def compute_slice(self, end_ms: int) -> Slice | None:
+        """Returns the counts of the tick that ends at `end_ms`, or None unless the samples cover all of it.
 
-        The slice has latencies only if some operation succeeded and a sample reaches `end_ms`.
+        The slice has latencies only if some operation succeeded.
         """
-        until = self._interpolate_totals(end_ms)
-        ok, fail, info = (max(now - before, 0) for now, before in zip(until, self._emitted, strict=True))
-        self._emitted = until
-        window = next((sample for sample in self._samples if sample.at_ms >= end_ms), None)
-        if window is None or not ok:
-            return Slice(ok, fail, info)
-        return Slice(ok, fail, info, window.p50_ms, window.p99_ms)
+        start = self._interpolate(end_ms - TICK_MS)
+        end = self._interpolate(end_ms)
+        if start is None or end is None:
+            return None
+        ok, fail, info = (max(now - before, 0) for now, before in zip(end.totals, start.totals, strict=True))
+        return Slice(ok, fail, info, end.p50_ms, end.p99_ms) if ok else Slice(ok, fail, info)
 
-    def _interpolate_totals(self, at_ms: int) -> tuple[int, int, int]:
-        """Returns the totals of ok, failed and unknown operations at a time, interpolated between samples."""
-        before: _Sample | None = None
-        for sample in self._samples:
-            if sample.at_ms >= at_ms:
-                if before is None:
-                    return self._emitted
-                fraction = (at_ms - before.at_ms) / (sample.at_ms - before.at_ms)
+    def _interpolate(self, at_ms: int) -> _Sample | None:
+        """Returns the totals at a time between two samples, with the latencies of the later; else None."""
+        for before, after in pairwise(self._samples):
+            if before.at_ms <= at_ms <= after.at_ms:
+                fraction = (at_ms - before.at_ms) / (after.at_ms - before.at_ms)
                 ok, fail, info = (
                     start + round((end - start) * fraction)
-                    for start, end in zip(before.totals, sample.totals, strict=True)
+                    for start, end in zip(before.totals, after.totals, strict=True)
                 )
-                return ok, fail, info
-            before = sample
-        return self._emitted if before is None else before.totals
+                return after._replace(at_ms=at_ms, totals=(ok, fail, info))
+        return None
 
 
 def get_last_tick_end(now_ms: int) -> int:

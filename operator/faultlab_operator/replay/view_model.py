@@ -49,6 +49,7 @@ def build_system_document(
     drawing: Drawing | None = None,
     workloads: Mapping[str, str] = MappingProxyType({}),
     machines: Mapping[str, Machine] = MappingProxyType({}),
+    created_ms: int | None = None,
 ) -> System:
     """Returns a system's document with its members, leader and highest term.
 
@@ -78,6 +79,7 @@ def build_system_document(
         message="" if ready else message,
         keys=keys,
         drawing=drawing,
+        created_ms=created_ms,
     )
 
 

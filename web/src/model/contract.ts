@@ -59,6 +59,7 @@ export interface System extends Timestamped {
   message?: string;
   keys?: boolean;
   drawing?: Drawing;
+  createdMs?: number;
 }
 
 export interface Load extends Timestamped {
@@ -327,6 +328,8 @@ export interface Lab {
   runs?: Run[];
   spreads?: Spread[];
   holds?: Holds[];
+  /** Set by the page and never by the lab: from here to the next `Lab`, nothing is known. */
+  isGap?: boolean;
 }
 
 export type Change = Lab | System | Load | Fault | Run | Spread | Holds | Tick | Mark | Gone;

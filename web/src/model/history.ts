@@ -5,8 +5,9 @@ import type { Overlap } from "./clashes.ts";
 import { TICK_MS } from "./contract.ts";
 import type { Change, Fault, Holds, Load, Mark, Slice, System } from "./contract.ts";
 import type { PastFault } from "./faults.ts";
+import { formatDuration } from "./format.ts";
 import { LockLog } from "./lock-log.ts";
-import { applyChange, EMPTY } from "./state.ts";
+import { applyChange, EMPTY, findEndedSystems } from "./state.ts";
 import type { State } from "./state.ts";
 import { groupByWorkload, isUp } from "./workloads.ts";
 
@@ -24,13 +25,13 @@ export interface Span {
   pods?: { up: number; all: number };
 }
 
-/** Operations per second and latencies, as the parallel arrays that uPlot takes. `at` is in milliseconds. */
+/** Operations per second and latencies, as the parallel arrays that uPlot takes. `at` is in milliseconds, and null is a gap. */
 export interface Rates {
   at: number[];
-  ok: number[];
-  fail: number[];
-  info: number[];
-  missed: number[];
+  ok: (number | null)[];
+  fail: (number | null)[];
+  info: (number | null)[];
+  missed: (number | null)[];
   p50: (number | null)[];
   p99: (number | null)[];
 }
@@ -38,6 +39,8 @@ export interface Rates {
 const BLOCK_SIZE = 256;
 const RETENTION_MS = 3_600_000;
 const MAX_MARKS = 20_000;
+/** The operator reports a new system within this time. */
+const MAX_REPORT_DELAY_MS = 5000;
 
 /** A batch of changes with the state before them, so that the state at any time takes at most one block to compute. */
 interface Block {
@@ -82,16 +85,23 @@ export class History {
   readonly #slices = new Map<string, { at: number[]; slices: Slice[] }>();
   #blocks: Block[] = [];
   #isEmptyLab = false;
+  /** The marks from before the latest snapshot. A new operator asks the members for their past events, and so sends those again. */
+  #knownMarks = new Set<string>();
+  /** When the latest gap ended, or else when the history began: no event is missing since then. */
+  completeSinceMs = 0;
 
   record(change: Change): void {
-    // After a long disconnection, the lab resends everything from an earlier time.
-    if (change.type === "lab" && change.atMs < this.lastMs) this.#clear();
+    if (change.type === "lab") this.#knownMarks = new Set(this.marks.map(makeMarkKey));
+    if (change.type === "mark" && this.#knownMarks.size && this.#knownMarks.has(makeMarkKey(change))) return;
     const before = this.latest;
     const atMs = Math.max(this.lastMs, change.atMs);
     // If the lab was empty, the history begins with the first change after that.
     if (this.#isEmptyLab && this.#blocks[0]) this.#blocks[0].firstMs = atMs;
     if (!this.firstMs || this.#isEmptyLab) this.firstMs = atMs;
-    this.#isEmptyLab = change.type === "lab" && !change.systems?.length && !change.runs?.length && !change.faults?.length;
+    // An operator that has just started has no past, so a system that is older than its first report also counts.
+    const isFound = change.type === "system" && !before.systems.has(change.id) && (change.createdMs ?? atMs) < atMs - MAX_REPORT_DELAY_MS;
+    if (!this.lastMs || before.isGap || isFound) this.completeSinceMs = atMs;
+    this.#isEmptyLab = change.type === "lab" && !this.lastMs && !change.systems?.length && !change.runs?.length && !change.faults?.length;
     this.lastMs = atMs;
     this.latest = applyChange(before, change);
     if (change.type === "system" && !before.systems.has(change.id)) this.deployedMs.set(change.id, atMs);
@@ -104,7 +114,32 @@ export class History {
     }
     block.changes.push(change);
     block.times.push(atMs);
-    this.#index(change);
+    this.#markLifecycle(before, change);
+    this.#index(change, before);
+  }
+
+  /** Records that nothing is known from `fromMs` until the next snapshot. */
+  recordGap(fromMs: number): void {
+    const { world, systems, loads, faults, runs, isGap } = this.latest;
+    if (isGap || !this.lastMs) return;
+    this.record({
+      type: "lab", atMs: Math.max(fromMs, this.lastMs), isGap: true, world,
+      systems: [...systems.values()], loads: [...loads.values()], faults: [...faults.values()], runs: [...runs.values()],
+    });
+  }
+
+  /** Puts the part of `changes` that precedes this history before it. What was recorded stays, since a new operator no longer has it. */
+  prepend(changes: readonly Change[]): void {
+    const recorded = this.#blocks.flatMap((block) => block.changes);
+    if (recorded[0]?.type !== "lab") return;
+    const beganMs = recorded[0].atMs;
+    const count = changes.findIndex((change) => change.atMs > beganMs);
+    // A tick is sent after its time, so the first ones may be in both.
+    const firstTickMs = recorded.find((change) => change.type === "tick" && change.loads)?.atMs ?? Infinity;
+    const older = changes.slice(0, count < 0 ? undefined : count).filter((change) => change.type !== "tick" || change.atMs < firstTickMs);
+    if (older.length < 2) return;
+    this.#clear();
+    for (const change of [...older, ...recorded]) this.record(change);
   }
 
   getStateAt(ms: number): State {
@@ -122,39 +157,66 @@ export class History {
     }
   }
 
-  /** Sums the ticks of `loads` into points that are `stepMs` apart. A missing tick had no operations. */
+  /**
+   * Sums the rates of `loads` in points that are `stepMs` apart. Each rate is over the load's ticks in the point, and a point without any is a gap.
+   *
+   * `LOAD MEMBER` is a part of a load. It had no operations in a tick of that load which omits it.
+   */
   computeRates(fromMs: number, toMs: number, stepMs: number, loads: readonly string[]): Rates {
     const first = Math.floor(fromMs / stepMs);
     const count = Math.max(0, Math.ceil(toMs / stepMs) - first + 1);
-    const makeZeros = (): number[] => new Array<number>(count).fill(0);
     const makeGaps = (): (number | null)[] => new Array<number | null>(count).fill(null);
     const at = Array.from({ length: count }, (_, index) => (first + index) * stepMs);
-    const rates: Rates = { at, ok: makeZeros(), fail: makeZeros(), info: makeZeros(), missed: makeZeros(), p50: makeGaps(), p99: makeGaps() };
+    const rates: Rates = { at, ok: makeGaps(), fail: makeGaps(), info: makeGaps(), missed: makeGaps(), p50: makeGaps(), p99: makeGaps() };
+    const getSlices = (load: string, startMs: number): Slice[] => {
+      const { at: times = [], slices = [] } = this.#slices.get(load) ?? {};
+      // A tick covers the interval that ends at its timestamp.
+      return slices.slice(bisectRight(times, startMs), bisectRight(times, startMs + stepMs));
+    };
     for (const load of loads) {
-      const stored = this.#slices.get(load);
-      if (!stored) continue;
-      for (let i = bisectRight(stored.at, first * stepMs); i < stored.at.length; i++) {
-        // A tick covers the interval that ends at its timestamp.
-        const point = Math.floor(((stored.at[i] as number) - 1) / stepMs) - first;
-        if (point >= count) break;
-        const slice = stored.slices[i] as Slice;
+      const [whole = load] = load.split(" ");
+      at.forEach((startMs, point) => {
+        const slices = getSlices(load, startMs);
+        const measuredMs = TICK_MS * Math.max(slices.length, getSlices(whole, startMs).length);
+        if (!measuredMs) return;
         for (const name of ["ok", "fail", "info", "missed"] as const) {
-          (rates[name][point] as number) += ((slice[name] ?? 0) * 1000) / stepMs;
+          rates[name][point] = (rates[name][point] ?? 0) + (1000 * slices.reduce((sum, slice) => sum + (slice[name] ?? 0), 0)) / measuredMs;
         }
-        if (slice.p50Ms !== undefined) rates.p50[point] = Math.max(rates.p50[point] ?? 0, slice.p50Ms);
-        if (slice.p99Ms !== undefined) rates.p99[point] = Math.max(rates.p99[point] ?? 0, slice.p99Ms);
-      }
+        for (const { p50Ms, p99Ms } of slices) {
+          if (p50Ms !== undefined) rates.p50[point] = Math.max(rates.p50[point] ?? 0, p50Ms);
+          if (p99Ms !== undefined) rates.p99[point] = Math.max(rates.p99[point] ?? 0, p99Ms);
+        }
+      });
     }
     return rates;
   }
 
+  /** Adds marks for the end of a gap, and for the live systems that a change deletes or creates. */
+  #markLifecycle(before: State, change: Change): void {
+    const { atMs } = change;
+    const add = (event: string, message: string, markMs: number, of?: string): number => this.marks.push({ type: "mark", atMs: markMs, event, message, of });
+    for (const { id, kind, name, createdMs } of findEndedSystems(before, change)) {
+      if (createdMs) add("SystemDeleted", `${kind} ${name} was deleted`, this.latest.goneMs.get(id) ?? atMs, id);
+    }
+    let systems = change.type === "system" ? [change] : [];
+    if (change.type === "lab" && before.isGap) systems = change.systems ?? [];
+    for (const { id, kind, name, createdMs } of systems) {
+      if (!createdMs || createdMs === before.systems.get(id)?.createdMs) continue;
+      // The time of creation is rounded down, and may seem to precede the deletion.
+      add("SystemCreated", `${kind} ${name} was created`, Math.max(createdMs, (this.latest.goneMs.get(id) ?? 0) + 1), id);
+    }
+    if (before.isGap && change.type === "lab") add("Reconnected", `The page has no data for the last ${formatDuration(this.lastMs - before.atMs)}`, atMs);
+  }
+
   /** Updates the lanes, faults, marks and slices that the timeline draws. */
-  #index(change: Change): void {
+  #index(change: Change, before: State): void {
     this.overlaps = trackOverlaps(this.overlaps, change);
     if (change.type === "lab") {
-      const present = new Set(change.systems?.map((system) => system.id));
+      const present = new Set(change.isGap ? [] : change.systems?.map((system) => system.id));
       for (const [key, spans] of this.lanes) if (!present.has(key.slice(0, key.indexOf(" ")))) closeLastSpan(spans, change.atMs);
-      for (const system of change.systems ?? []) this.#indexSystem(system);
+      if (change.isGap) return;
+      for (const id of before.faults.keys()) if (!this.latest.faults.has(id)) this.#endFault(id, before.atMs);
+      for (const system of change.systems ?? []) this.#indexSystem(before.isGap ? { ...system, atMs: change.atMs } : system);
       for (const load of change.loads ?? []) this.loads.set(load.id, load);
       for (const fault of change.faults ?? []) this.#indexFault(fault);
       for (const holds of change.holds ?? []) this.#indexHolds(holds);
@@ -165,10 +227,7 @@ export class History {
     else if (change.type === "mark") this.marks.push(change);
     else if (change.type === "gone") {
       for (const [key, spans] of this.lanes) if (key.startsWith(`${change.id} `)) closeLastSpan(spans, change.atMs);
-      // Deleting a fault heals it, and no status is left to say so.
-      for (const [key, fault] of this.faults) {
-        if (fault.id === change.id) this.faults.set(key, { endedMs: Math.min(change.atMs, fault.endsMs ?? Infinity), ...fault });
-      }
+      this.#endFault(change.id, change.atMs);
     } else if (change.type === "tick") {
       for (const [load, slice] of Object.entries(change.loads ?? {})) {
         let stored = this.#slices.get(load);
@@ -176,6 +235,13 @@ export class History {
         stored.at.push(Math.max(change.atMs, stored.at.at(-1) ?? 0));
         stored.slices.push(slice);
       }
+    }
+  }
+
+  /** Deleting a fault heals it, and no status is left to say so. */
+  #endFault(id: string, atMs: number): void {
+    for (const [key, fault] of this.faults) {
+      if (fault.id === id) this.faults.set(key, { endedMs: Math.min(atMs, fault.endsMs ?? Infinity), ...fault });
     }
   }
 
@@ -241,6 +307,7 @@ export class History {
     const oldest = this.#blocks[0] as Block;
     if (oldest.firstMs === this.firstMs) return;
     this.firstMs = oldest.firstMs;
+    this.completeSinceMs = Math.max(this.completeSinceMs, this.firstMs);
     this.marks = this.marks.filter((mark) => mark.atMs >= this.firstMs).slice(-MAX_MARKS);
     this.overlaps = this.overlaps.filter((overlap) => (overlap.toMs ?? Infinity) >= this.firstMs).slice(-MAX_MARKS);
     for (const [id, atMs] of this.deployedMs) if (atMs < this.firstMs) this.deployedMs.delete(id);
@@ -281,6 +348,7 @@ export class History {
   }
 }
 
+const makeMarkKey = ({ atMs, of, member, message }: Mark): string => `${atMs} ${of} ${member} ${message}`;
 export const makeLaneKey = (system: string, member: string): string => `${system} ${member}`;
 export const getWorkloadLane = (workload: string): string => `workload ${workload}`;
 

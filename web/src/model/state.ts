@@ -2,13 +2,17 @@
 
 import { isRecent, trackOverlaps } from "./clashes.ts";
 import type { Overlap } from "./clashes.ts";
-import type { Change, Fault, Hold, Holds, Load, LogEnds, Run, Slice, Spread, System } from "./contract.ts";
+import { TICK_MS } from "./contract.ts";
+import type { Change, Fault, Gone, Hold, Holds, Load, LogEnds, Run, Slice, Spread, System } from "./contract.ts";
+import { formatNumber } from "./format.ts";
 
 type Table<T> = ReadonlyMap<string, T>;
 
 export interface State {
   atMs: number;
   world: string;
+  /** Whether the page has no data for this time, so that this is the last state before. */
+  isGap: boolean;
   systems: Table<System>;
   loads: Table<Load>;
   faults: Table<Fault>;
@@ -28,7 +32,7 @@ export interface State {
 }
 
 export const EMPTY: State = {
-  atMs: 0, world: "", systems: new Map(), loads: new Map(), faults: new Map(), runs: new Map(),
+  atMs: 0, world: "", isGap: false, systems: new Map(), loads: new Map(), faults: new Map(), runs: new Map(),
   spreads: new Map(), holds: new Map(), lastHolds: new Map(), overlaps: [], logs: new Map(), goneMs: new Map(), slices: new Map(),
 };
 
@@ -45,12 +49,38 @@ function withoutEntry<T>(table: Table<T>, id: string): Table<T> {
   return rest;
 }
 
-export function applyChange(state: State, change: Change): State {
+function remove(state: State, gone: Gone): State {
+  const { id, atMs } = gone;
+  return {
+    ...state, atMs, systems: withoutEntry(state.systems, id), loads: withoutEntry(state.loads, id),
+    faults: withoutEntry(state.faults, id), runs: withoutEntry(state.runs, id), spreads: withoutEntry(state.spreads, id),
+    holds: withoutEntry(state.holds, id), overlaps: trackOverlaps(state.overlaps, gone), logs: withoutEntry(state.logs, id), slices: withoutEntry(state.slices, id),
+    lastHolds: withoutEntry(state.lastHolds, id),
+  };
+}
+
+/** Returns the systems that a change removes, or replaces by others of the same name. */
+export function findEndedSystems({ systems }: State, change: Change): System[] {
+  if (change.type === "lab") {
+    return [...systems.values()].filter((old) => !change.systems?.some(({ id, createdMs }) => id === old.id && createdMs === old.createdMs));
+  }
+  if (change.type !== "system" && change.type !== "gone") return [];
+  const old = systems.get(change.id);
+  return old && (change.type === "gone" || change.createdMs !== old.createdMs) ? [old] : [];
+}
+
+export function applyChange(before: State, change: Change): State {
+  let state = before;
+  for (const { id } of findEndedSystems(before, change)) {
+    // If the successor came while the page was not connected, its events began before this change.
+    const goneMs = change.type === "lab" ? before.atMs : change.atMs;
+    state = { ...remove(state, { type: "gone", id, atMs: goneMs }), goneMs: withEntry(state.goneMs, id, goneMs) };
+  }
   const { atMs } = change;
   switch (change.type) {
     case "lab":
       return {
-        ...EMPTY, atMs, world: change.world ?? "", systems: indexById(change.systems), loads: indexById(change.loads),
+        ...EMPTY, atMs, isGap: !!change.isGap, goneMs: state.goneMs, logs: state.logs, world: change.world ?? "", systems: indexById(change.systems), loads: indexById(change.loads),
         faults: indexById(change.faults), runs: indexById(change.runs), spreads: indexById(change.spreads),
         holds: indexById(change.holds),
       };
@@ -69,15 +99,8 @@ export function applyChange(state: State, change: Change): State {
       for (const hold of change.holds ?? []) last[hold.lock] = hold;
       return { ...state, atMs, holds: withEntry(state.holds, change.id, change), lastHolds: withEntry(state.lastHolds, change.id, last) };
     }
-    case "gone": {
-      const { id } = change;
-      return {
-        ...state, atMs, systems: withoutEntry(state.systems, id), loads: withoutEntry(state.loads, id),
-        faults: withoutEntry(state.faults, id), runs: withoutEntry(state.runs, id), spreads: withoutEntry(state.spreads, id),
-        holds: withoutEntry(state.holds, id), overlaps: trackOverlaps(state.overlaps, change), logs: withoutEntry(state.logs, id), slices: withoutEntry(state.slices, id),
-        lastHolds: withoutEntry(state.lastHolds, id), goneMs: state.systems.has(id) ? withEntry(state.goneMs, id, atMs) : state.goneMs,
-      };
-    }
+    case "gone":
+      return remove(state, change);
     case "tick": {
       let { logs, slices } = state;
       for (const [system, updates] of Object.entries(change.logs ?? {})) {
@@ -108,6 +131,17 @@ export function describeLeadership({ leader, members, drawing, term: highest }: 
   const term = members?.find((member) => member.name === leader)?.term ?? highest;
   const template = drawing?.titles?.led ?? (term === undefined ? "{leader} leads" : "{leader} leads in term {term}");
   return template.replace("{leader}", leader).replace("{term}", String(term ?? 0));
+}
+
+/** A tick waits up to 1.5 s for a load's counts, so only an older one is out of date. */
+const MAX_RATE_AGE_MS = 3000;
+
+/** Returns a load's rate of successful operations at `atMs`, or why it has none. */
+export function describeRate(state: State, { id, phase = "starting" }: Load, atMs: number): string {
+  if (phase === "stopped" || phase === "failed") return phase;
+  const slice = state.slices.get(id);
+  if (slice && !state.isGap && atMs - slice.atMs < MAX_RATE_AGE_MS) return `${formatNumber(((slice.ok ?? 0) * 1000) / TICK_MS)} ops/s`;
+  return phase === "starting" ? phase : "no data";
 }
 
 /** Returns the faults that are in effect. */

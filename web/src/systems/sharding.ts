@@ -56,6 +56,8 @@ function describeMitigations({ state, system, atMs, range }: Scene<Placement>): 
 
 export const sharding: Picture<Placement> = {
   memory: { create: createPlacement, record: recordPlacement },
+  describeMissedEvents: ({ drawing }) => ((drawing?.settings as Settings | undefined)?.partitioning?.type === "consistentHash"
+    ? "The rings may lack earlier moves, or be absent." : undefined),
   membersTitle: "The nodes, their links and their shards",
 
   getAlarms(scene, defaults) {

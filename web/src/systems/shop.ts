@@ -62,7 +62,7 @@ export interface Memory {
   sources: messages.Sources;
 }
 
-const isTwoPhase = ({ system }: Scene<Memory>): boolean => system.drawing?.settings?.transactions === "twoPhaseCommit";
+const isTwoPhase = ({ system }: Pick<Scene, "system">): boolean => system.drawing?.settings?.transactions === "twoPhaseCommit";
 
 export const shop: Picture<Memory> = {
   layOut: layOutTiers,
@@ -78,6 +78,8 @@ export const shop: Picture<Memory> = {
       messages.recordMessages(memory.sources, mark);
     },
   },
+
+  describeMissedEvents: (system) => (isTwoPhase({ system }) ? undefined : "Its counts of messages and orders may be too low."),
 
   getAppearance(scene, member, defaults) {
     const overrides = isTwoPhase(scene)

@@ -70,7 +70,7 @@ export class OperationsByMember {
     const until = Math.min(endMs - TICK_DELAY_MS, player.fromMs + player.widthMs);
     const rates = members.map((name): Rates =>
       history.computeRates(Math.max(player.fromMs, history.firstMs), until, step, getLoadIds(name)));
-    const maxRate = Math.max(1, ...rates.flatMap(({ ok, fail, info }) => ok.map((okRate, point) => okRate + (fail[point] ?? 0) + (info[point] ?? 0))));
+    const maxRate = Math.max(1, ...rates.flatMap(({ ok, fail, info }) => ok.map((okRate, point) => (okRate ?? 0) + (fail[point] ?? 0) + (info[point] ?? 0))));
     const labels: string[] = [];
     rates.forEach((rate, index) => {
       const baseline = rowHeight * (index + 1) - 3;

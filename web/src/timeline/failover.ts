@@ -46,7 +46,7 @@ export class FailoverChart {
     const [fromMs, toMs] = chooseRange(history, firstMs, endMs);
     const [firstSecond, lastSecond] = [Math.ceil(fromMs / SECOND_MS), Math.floor(endMs / SECOND_MS) - 1];
     const rates = [...groups.values()].map((loads) => history.computeRates(firstSecond * SECOND_MS, lastSecond * SECOND_MS, SECOND_MS, loads));
-    const lines = rates.flatMap(({ ok, fail, info }) => [ok, fail.map((failed, point) => failed + (info[point] ?? 0))]);
+    const lines = rates.flatMap(({ ok, fail, info }) => [ok, fail.map((failed, point) => (failed === null ? null : failed + (info[point] ?? 0)))]);
     const offered = computeOffered(history, rates[0]?.at ?? []);
     const hasRate = offered.some((rate) => rate !== null);
     const schedule = hasRate ? [rates[0]?.missed ?? [], offered] : [];

@@ -328,7 +328,8 @@ export class Timeline {
     const faults = [...this.history.faults.values()].filter(
       (fault) => (fault.beganMs ?? 0) <= ms && getFaultEndMs(fault, this.getEndMs()) >= ms,
     );
-    const withTerms = [...this.history.getStateAt(ms).systems.values()].filter(hasTerms);
+    const state = this.history.getStateAt(ms);
+    const withTerms = state.isGap ? [] : [...state.systems.values()].filter(hasTerms);
     const leaders = withTerms.map((system) => {
       const sentence = describeLeadership(system);
       return prefixNamespace(system.leader ? sentence : `${system.name}: ${sentence}`, system.id, this.#showsNamespaces);
@@ -338,7 +339,7 @@ export class Timeline {
     this.#tip.replaceChildren(
       el("b", {}, formatTime(ms, this.getZeroMs(), 1)),
       ...leaders.slice(0, 3).map((text) => el("div", {}, text)),
-      el("div", {}, `${formatNumber(rates.ok[0] ?? 0)} ops/s, ${formatNumber(errorRate)} errors/s${p99 ? `, p99 ${formatNumber(p99)} ms` : ""}`),
+      el("div", {}, rates.ok[0] === null ? "No data from a load" : `${formatNumber(rates.ok[0] ?? 0)} ops/s, ${formatNumber(errorRate)} errors/s${p99 ? `, p99 ${formatNumber(p99)} ms` : ""}`),
       ...faults.map((fault) => el("div", { class: "bad" }, this.#describeFault(fault))),
       ...marks.map((mark) => el("div", { class: mark.weight === "alarm" ? "bad" : "" }, prefixNamespace(mark.message, mark.of, this.#showsNamespaces))),
     );

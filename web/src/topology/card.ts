@@ -9,7 +9,7 @@ import { concernsSystem, groupByMachine, hitsMachineOf } from "../model/machines
 import { getNamespace } from "../model/namespaces.ts";
 import { hasTerms, describeLeadership, findActiveFaults } from "../model/state.ts";
 import type { State } from "../model/state.ts";
-import { formatDuration } from "../model/format.ts";
+import { formatDuration, formatTime } from "../model/format.ts";
 import { isLarge } from "../model/workloads.ts";
 import type { Picture, Range, Scene } from "../systems/picture.ts";
 import { PICTURES } from "../systems/table.ts";
@@ -50,7 +50,8 @@ export class SystemCard {
   readonly #picture: Picture<unknown>;
   readonly #memory: MemoryTracker<unknown>;
   readonly #status = el("p", { class: "status" });
-  readonly #gone = el("p", { class: "hint last", hidden: true }, "As it was at the end of the run. It is no longer running.");
+  readonly #gone = el("p", { class: "hint last", hidden: true });
+  readonly #caveat = el("p", { class: "hint", hidden: true });
   readonly #faults = el("ul", { class: "faults" });
   readonly #lostMachines = el("ul", { class: "faults lost-machines" });
   /** For a picture that does not show the machines. */
@@ -74,7 +75,7 @@ export class SystemCard {
     this.root = el(
       "section", { class: `card system${drawing?.picture ? ` picture-${drawing.picture}` : ""}`, "aria-label": `${name} in ${getNamespace(id)}` },
       el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${getNamespace(id)}`)), this.#status), this.controls, this.#gone, this.#faults, this.#lostMachines,
-      ...body, el("footer", {}, this.#help, this.#load),
+      ...body, this.#caveat, el("footer", {}, this.#help, this.#load),
     );
   }
 
@@ -83,7 +84,11 @@ export class SystemCard {
     const { id } = this.topology;
     const system = state.systems.get(id);
     if (!system) return;
-    this.#gone.hidden = !isGone;
+    this.#gone.hidden = !isGone && !state.isGap;
+    setText(this.#gone, isGone ? "As it was at the end of the run. It is no longer running." : "No data for this time. This is the last state that the page saw.");
+    const caveat = (system.createdMs ?? Infinity) < history.completeSinceMs && this.#picture.describeMissedEvents?.(system);
+    this.#caveat.hidden = !caveat;
+    setText(this.#caveat, `The page may have missed events before ${formatTime(history.completeSinceMs, 0)}. ${caveat}`);
     // Beside an outcome, which pods were still ready at the end is of no interest.
     this.#status.hidden = isGone && !!this.#picture.getOverview;
     const scene: Scene<unknown> = {

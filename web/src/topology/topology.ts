@@ -5,9 +5,10 @@ import { affectsMember } from "../model/faults.ts";
 import { LagTracker } from "../model/lag.ts";
 import { makeSegment, layOutMachines, layOutRing, getLabelRoom, layOutRows, findImpairedEdges, makeEdgeKey } from "../model/geometry.ts";
 import type { Box, Layout, Point } from "../model/geometry.ts";
-import { formatNumber, formatCount } from "../model/format.ts";
+import { formatCount } from "../model/format.ts";
 import { groupByMachine } from "../model/machines.ts";
 import type { Machine } from "../model/machines.ts";
+import { describeRate } from "../model/state.ts";
 import { groupByWorkload } from "../model/workloads.ts";
 import { CLIENTS } from "../systems/picture.ts";
 import type { Picture, Scene } from "../systems/picture.ts";
@@ -100,11 +101,9 @@ export class Topology {
     }
     for (const load of this.#loads) {
       const shape = this.#clients.get(load.id);
-      const slice = state.slices.get(load.id);
-      const isFresh = slice && state.atMs - slice.atMs < 1500;
       if (!shape) continue;
       setText(shape.users, load.users ? formatCount(load.users, "client") : "clients");
-      setText(shape.rate, isFresh ? `${formatNumber((slice.ok ?? 0) * 4)} ops/s` : "idle");
+      setText(shape.rate, describeRate(state, load, atMs));
     }
     this.#drawEdges(scene);
   }

@@ -4,7 +4,8 @@ import type { Fault, Key, Member } from "../model/contract.ts";
 import { affectsMember } from "../model/faults.ts";
 import { isLeader } from "../model/history.ts";
 import { getEdges } from "../model/geometry.ts";
-import { formatNumber, formatCount } from "../model/format.ts";
+import { formatCount } from "../model/format.ts";
+import { describeRate } from "../model/state.ts";
 import { groupByWorkload, isUp, formatPods } from "../model/workloads.ts";
 import type { Scene } from "../systems/picture.ts";
 import { el, setText, setAttribute, renderIfChanged } from "../ui/dom.ts";
@@ -79,11 +80,7 @@ export class Workloads {
     }
     const loads = [...state.loads.values()].filter((load) => load.system === this.id && load.phase !== "finished");
     this.#clients.hidden = !loads.length;
-    setText(this.#clients, loads.map(({ id, users }) => {
-      const slice = state.slices.get(id);
-      const rate = slice && state.atMs - slice.atMs < 1500 ? `${formatNumber((slice.ok ?? 0) * 4)} ops/s` : "idle";
-      return `${users ? formatCount(users, "client") : "Clients"}: ${rate}`;
-    }).join(" · "));
+    setText(this.#clients, loads.map((load) => `${load.users ? formatCount(load.users, "client") : "Clients"}: ${describeRate(state, load, atMs)}`).join(" · "));
   }
 
   #draw(workload: string, members: readonly Member[]): Box {

@@ -46,6 +46,8 @@ export class View {
   onDrawn: (state: State) => void = () => undefined;
   /** Fills the controls of a system's card, after each redraw. */
   drawControls: (container: HTMLElement, system: System) => void = () => undefined;
+  /** Whether the live lab does not answer, so that its latest state may be out of date. */
+  isDisconnected = false;
   readonly #cards = new Map<string, SystemCard>();
   #finalSnapshot = NO_RUN;
   #label = "";
@@ -129,7 +131,8 @@ export class View {
     const isDue = (drawnMs: number, intervalMs: number): boolean => nowMs - drawnMs >= (player.playing || playedMs ? intervalMs : PAUSED_INTERVAL_MS);
     if (isDue(this.#cardsDrawnMs, CARDS_INTERVAL_MS)) {
       this.#cardsDrawnMs = nowMs;
-      this.#draw(player.following ? this.history.latest : this.history.getStateAt(player.atMs));
+      const state = player.following ? this.history.latest : this.history.getStateAt(player.atMs);
+      this.#draw(player.following && this.isDisconnected ? { ...state, isGap: true } : state);
     }
     if (isDue(this.#timelineDrawnMs, TIMELINE_INTERVAL_MS)) {
       this.#timelineDrawnMs = nowMs;

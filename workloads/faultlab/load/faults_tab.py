@@ -118,7 +118,8 @@ class FaultsTab:
         while True:
             gevent.sleep(TICK_MS / 1000)
             for tick in coordinator.ticks():
-                if tick.members or tick.missed:
+                # An empty tick is an outage, whereas a missing one is drawn as a gap.
+                if tick.members or tick.missed or coordinator.phase == "running":
                     self._timeline.add_tick(tick)
             rate = coordinator.rate
             load = Load(

@@ -172,6 +172,7 @@ class LabSnapshots:
                 drawing=drawing,
                 workloads=workloads,
                 machines=self.machines.get(key, {}),
+                created_ms=parse_unix_ms(obj["metadata"].get("creationTimestamp")),
             ),
             *SYSTEMS[key.kind].display.live_views(format_id(key), 0, views, obj.get("status") or {}),
         )

@@ -17,12 +17,14 @@ from faultlab_operator.http.web_ui.watcher import LabWatcher
 
 MAX_VIEWERS: Final = 200
 KEEP_ALIVE_S: Final = 10.0
-"""The idle time before a keep-alive comment."""
+"""The idle time before a keep-alive."""
 WRITE_TIMEOUT_S: Final = 20.0
 """A connection that reads nothing for this long is closed."""
 MAX_LAG_MS: Final = 10_000
 """A reader that had caught up and falls this far behind restarts from a snapshot."""
 RETRY: Final = b"retry: 1000\n\n"
+KEEP_ALIVE: Final = b"event: alive\ndata:\n\n"
+"""An event, because a page's script does not see comments, and takes silence for a lost operator."""
 
 
 class LabStream:
@@ -79,7 +81,7 @@ class LabStream:
     async def _write_events(self, request: web.Request, response: web.StreamResponse, back_ms: int) -> None:
         """Streams the journal's changes until it closes, resuming after `Last-Event-ID` if possible.
 
-        A new or lagging viewer first gets the whole state, and an idle viewer gets keep-alive comments.
+        A new or lagging viewer first gets the whole state, and an idle viewer gets keep-alives.
         """
         journal = self._journal
         restricted = bool(get_refusal(request))
@@ -105,13 +107,15 @@ class LabStream:
                 await _write(response, events)
                 written_at = time.monotonic()
                 continue
+            if request.query.get("follow") == "false":
+                return
             caught_up = True
             with contextlib.suppress(TimeoutError):
                 # Changes that a restricted viewer does not get must not put off its keep-alive.
                 async with asyncio.timeout(written_at + KEEP_ALIVE_S - time.monotonic()):
                     await journal.wait(first)
                     continue
-            await _write(response, b": still here\n\n")
+            await _write(response, KEEP_ALIVE)
             written_at = time.monotonic()
 
 

@@ -102,6 +102,7 @@ class LabWatcher:
     def track_viewer(self) -> Iterator[None]:
         """Registers a viewer for the duration of the block. Viewers make the operator poll more often."""
         self._viewers += 1
+        self._logs.clear()  # A `Lab` lacks the members' reports, so the next tick repeats them all.
         self._changed.set()
         try:
             yield
@@ -241,7 +242,7 @@ class LabWatcher:
 
     def _tick(self, now_ms: int) -> None:
         """Journals the loads' completed ticks in order, once all running loads have reported them or timed
-        out. Once per tick, also journals the members' log indexes that changed.
+        out. A tick omits a load that timed out. Once per tick, also journals the log indexes that changed.
         """
         statuses = self._snapshots.get_load_statuses(with_dashboards=True)
         for load in self._throughputs.keys() - statuses.keys():
@@ -262,7 +263,8 @@ class LabWatcher:
             ):
                 break
             self._ticked_ms = end_ms
-            loads = {load: throughput.take_slice(end_ms) for load, throughput in running.items()}
+            slices = {load: throughput.compute_slice(end_ms) for load, throughput in running.items()}
+            loads = {load: counts for load, counts in slices.items() if counts is not None}
             if loads:
                 self._journal.add(Tick(end_ms, loads=loads), now_ms)
         if last_tick_ms > self._logs_checked_ms:

@@ -67,6 +67,8 @@ class ExampleLab:
                     f"id: {sent}\ndata: {json.dumps(_moved(self.changes[sent], self.by_ms))}\n\n".encode()
                 )
                 sent += 1
+            if request.query.get("follow") == "false":
+                return answer
             await asyncio.sleep(0.02)
 
     async def get_replay(self, request: web.Request) -> web.Response:

@@ -8,7 +8,8 @@ milliseconds since 1970 (UTC). `id` of a system, load or fault is `KIND/NAMESPAC
   `Change`, told apart by `type`. The first is a `Lab`; with `back` (at most 3600) it is the lab as it was
   then, and all that has happened since follows at once. A browser's EventSource takes up a broken stream by
   itself (`Last-Event-ID`). Where that is not possible any more, a `Lab` comes again and replaces
-  everything.
+  everything. With `follow=false` the stream ends at the present. The named events are no changes: `alive`
+  comes while nothing happens, and `stopped` from an embedded world that stops.
 - `GET v1/runs/UID/replay`: `{"changes": [Change, ...]}` of a past run, in the order of `atMs`; the first is
   a `Lab`.
 - `GET v1/runs/UID/proofs`: `{"proofs": [Proof, ...]}` (`contract/proofs.py`): for each invariant that a past
@@ -105,6 +106,8 @@ class System(Document, frozen=True, tag="system", tag_field="type"):
     keys: bool = False
     """Whether its members support the actions on `key`."""
     drawing: Drawing | None = None
+    created_ms: int | None = None
+    """Live only: the resource's creation, in whole seconds. It tells a system from its predecessor."""
 
 
 class Load(Document, frozen=True, tag="load", tag_field="type"):
@@ -426,7 +429,7 @@ class Tick(Document, frozen=True, tag="tick", tag_field="type"):
 
     at_ms: int
     loads: dict[str, Slice] = msgspec.field(default_factory=dict)
-    """The outcomes, by the load's id."""
+    """The outcomes, by the load's id. Those of a load that is left out are unknown, not zero."""
     logs: dict[str, dict[str, LogEnds]] = msgspec.field(default_factory=dict)
     """The progress of the members that have advanced, by the system's id and the member's name."""
 

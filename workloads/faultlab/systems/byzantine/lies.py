@@ -33,6 +33,7 @@ class Member(Witness):
         self._permanent_lie = Lie(context.settings.lie, liars) if context.name in liars else None
         self._switch = context.lies
         self._lie: Lie | None = None
+        self._has_lied = False
         self._ticks = self._lying_since = 0
         self._withheld: deque[tuple[int, Answer]] = deque()
         self._begun = not context.settings.wait_for_lie
@@ -61,7 +62,8 @@ class Member(Witness):
     def ready(self) -> Ready:
         """Returns the honest protocol's output, with the messages changed as the current lie demands.
 
-        Also releases the withheld answers that are due, and shows the latest answer in the status.
+        Also releases the withheld answers that are due, and shows the latest answer and the decision in
+        the status.
         """
         self._update_lie()
         state, messages, events = super().ready()
@@ -75,6 +77,9 @@ class Member(Witness):
         for message in messages:
             if isinstance(message, Answer) and isinstance(message.result, bytes):
                 self.status_fields["answer"] = quote_value(message.result)
+        committed = self.durable.committed
+        decision = {"value": quote_value(committed[0].value)} if committed else {}
+        self.status_fields["picture"] = {**decision, "lied": self._has_lied}
         return Ready(state, messages, events)
 
     def _update_lie(self) -> None:
@@ -86,6 +91,7 @@ class Member(Witness):
             if lie is None:
                 self.emit("StopsLying", "is honest again")
             else:
+                self._has_lied = True
                 self.emit("Lies", f"begins to lie: {lie.kind}", facts=Lying(lie.kind))
 
     def _tamper(self, lie: Lie, message: Message) -> list[Message]:

@@ -180,32 +180,36 @@ def test_ticks_add_up_to_what_the_load_has_counted() -> None:
     for after_ms, ok in ((0, 10), (310, 41), (590, 70), (1020, 111)):
         pace.add_status(load_status(after_ms, ok), NOW_MS + after_ms)
         pace.add_status(load_status(after_ms, ok), NOW_MS + after_ms + 50)
-    found = [pace.take_slice(NOW_MS + end_ms).ok for end_ms in (250, 500, 750, 1000)]
+    found = count_ok(pace, 250, 500, 750, 1000)
     assert found == [25, 26, 24, 24]
     assert not pace.has_data_until(NOW_MS + 1250)
     pace.add_status(load_status(1300, 111), NOW_MS + 1300)
-    assert sum(found) + pace.take_slice(NOW_MS + 1250).ok == 111 - 10
+    assert count_ok(pace, 1250) == [111 - 10 - 99]
 
 
-def test_a_load_that_is_silent_has_done_nothing_yet() -> None:
+def count_ok(pace: Throughput, *ends_ms: int) -> list[int | None]:
+    slices = (pace.compute_slice(NOW_MS + end_ms) for end_ms in ends_ms)
+    return [None if counts is None else counts.ok for counts in slices]
+
+
+def test_a_load_that_is_silent_has_no_rate_and_afterwards_no_burst() -> None:
     pace = Throughput()
     pace.add_status(load_status(0, 10), NOW_MS)
-    assert pace.take_slice(NOW_MS + 250).ok == 0
-    pace.add_status(load_status(500, 30), NOW_MS + 500)
-    assert pace.take_slice(NOW_MS + 500).ok == 20
+    assert count_ok(pace, 0, 250) == [None, None]
+    pace.add_status(load_status(5000, 210), NOW_MS + 5000)
+    assert count_ok(pace, 5000) == [10]
 
 
 def test_the_totals_of_another_reporter_are_no_burst_of_operations() -> None:
     pace = Throughput()
     pace.add_status(load_status(0, 10), NOW_MS)
-    for after_ms, ok in ((100, 500), (300, 504)):
+    for after_ms, ok in ((250, 500), (500, 504)):
         pace.add_status(msgspec.structs.replace(load_status(after_ms, ok), name="other"), NOW_MS + after_ms)
-    assert pace.take_slice(NOW_MS + 300).ok == 4
+    assert count_ok(pace, 250, 500) == [None, 4]
 
 
 def test_a_load_that_began_again_counts_from_there() -> None:
     pace = Throughput()
-    pace.add_status(load_status(0, 1000), NOW_MS)
-    pace.add_status(load_status(100, 5), NOW_MS + 100)
-    pace.add_status(load_status(300, 9), NOW_MS + 300)
-    assert pace.take_slice(NOW_MS + 300).ok == 4
+    for after_ms, ok in ((0, 1000), (250, 5), (500, 9)):
+        pace.add_status(load_status(after_ms, ok), NOW_MS + after_ms)
+    assert count_ok(pace, 250, 500) == [None, 4]

@@ -69,7 +69,6 @@ async def test_a_failover_is_watched_and_something_is_done_about_it(
     await chromium.until("document.querySelector('.panel pre').innerText === 'kind: Example'")
     assert [(order["source"], order["target"]) for order in lab.orders] == [("demo-0", "demo-1")]
 
-    # Last, because the diagram moves while the history arrives again, and a click would miss its line.
     await chromium.run("[...document.querySelectorAll('.timeline button')].at(-1).click()")
 
     async def all_is_asked_for() -> bool:

@@ -233,7 +233,9 @@ async def test_a_fault_has_its_edges_while_it_is_active(page: aiohttp.ClientSess
 
 
 @pytest.mark.slow
-async def test_a_run_and_its_load_are_reported(page: aiohttp.ClientSession, lab: Room) -> None:
+async def test_a_run_and_its_load_are_reported(
+    page: aiohttp.ClientSession, lab: Room, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lab.scenario("run", "5", "Fault", startedAt=format_time(NOW))
     lab.cache.put(
         {
@@ -243,6 +245,11 @@ async def test_a_run_and_its_load_are_reported(page: aiohttp.ClientSession, lab:
         }
     )
     lab.hub.load(ok=10)
+    idle = lab.hub.get_status("lab", "demo")
+    assert idle is not None
+    monkeypatch.setattr(
+        lab.hub, "get_status", lambda *_: msgspec.structs.replace(idle, monotonic_ns=time.monotonic_ns())
+    )
     async with page.get("/v1/lab/stream") as answer:
         updates = changes(answer)
         snapshot = await first(updates, Lab)
@@ -309,6 +316,16 @@ async def test_history_known_from_another_operator_is_not_sent_again(
                 _, lab = await anext(changes(answer))
         assert isinstance(lab, Lab)
         assert abs(time.time() * 1000 - ago_ms - lab.at_ms) < 60_000
+
+
+async def test_a_new_viewer_gets_the_members_reports_although_none_has_changed(
+    page: aiohttp.ClientSession, lab: Room
+) -> None:
+    lab.cache.put(cluster())
+    lab.hub.lead("demo-1", term=1)
+    for _ in range(2):
+        async with page.get("/v1/lab/stream") as answer:
+            assert (await first(changes(answer), Tick)).logs["RaftCluster/lab/demo"]["demo-1"].last == 1
 
 
 async def leads(page: aiohttp.ClientSession, member: str) -> bool:
