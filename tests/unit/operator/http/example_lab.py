@@ -10,6 +10,7 @@ from typing import Any
 
 from aiohttp import web
 
+from faultlab_embedded.world.pages import STOPPED_EVENT
 from faultlab_operator.http import web_ui
 from faultlab_operator.http.web_ui.files import POLICY
 
@@ -30,6 +31,7 @@ class ExampleLab:
         self.orders: list[dict[str, Any]] = []
         self.streams: set[asyncio.Task[Any]] = set()
         self.port = 0
+        self.is_stopping = False
         self.back_s = 0
         """How much of the past was asked for last."""
 
@@ -67,7 +69,9 @@ class ExampleLab:
                     f"id: {sent}\ndata: {json.dumps(_moved(self.changes[sent], self.by_ms))}\n\n".encode()
                 )
                 sent += 1
-            if request.query.get("follow") == "false":
+            if self.is_stopping:
+                await answer.write(STOPPED_EVENT)
+            if self.is_stopping or request.query.get("follow") == "false":
                 return answer
             await asyncio.sleep(0.02)
 

@@ -303,6 +303,7 @@ async def test_the_timeline_of_a_failover_fits_on_a_laptops_screen(chromium: Bro
 async def test_an_inconclusive_run_begins_with_its_reason_and_the_labs_end_is_no_error(
     chromium: Browser,
 ) -> None:
+    is_over = "document.querySelector('.stream').innerText.startsWith('The run is over')"
     async with serving_example() as lab:
         run = [change for change in lab.changes if change["type"] == "run"][-1]
         summary = on_the_wire(Summary("A failover", "unproven", "A new leader took over."))
@@ -315,7 +316,9 @@ async def test_an_inconclusive_run_begins_with_its_reason_and_the_labs_end_is_no
             await chromium.run("document.querySelector('.run > header + *').innerText")
             == "too few operations"
         )
-    await chromium.until("document.querySelector('.stream').innerText.startsWith('The run is over')")
+        lab.is_stopping = True
+        await chromium.until(is_over)
+    await chromium.until(is_over)
     assert await chromium.run("document.querySelector('.stream').className") == "stream"
     assert not await chromium.run("document.querySelector('.run .links').checkVisibility()")
 
