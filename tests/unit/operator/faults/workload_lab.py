@@ -97,6 +97,7 @@ class WorkloadLab(SteppedLab):
             ]
         }
         metadata = {"name": "shop", "namespace": NAMESPACE}
+        metadata["creationTimestamp"] = "2000-01-01T00:00:00Z"  # Before any fault.
         self.kube.put({"kind": "ExistingSystem", "metadata": metadata, "spec": {}, "status": status})
 
     async def _delete(self, _kind: str, _namespace: str, name: str, **options: Any) -> bool:

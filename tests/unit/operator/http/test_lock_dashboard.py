@@ -1,11 +1,13 @@
 """How the operator finds the Locust dashboard of a LockComparison, links to it, and sends it events."""
 
+import time
 from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
 
+from faultlab.contract.load import LoadStatus
 from faultlab.contract.web_ui import Lab as LabState
 from faultlab.contract.web_ui import Load, System, Tick
 from faultlab_operator.core import Key
@@ -62,7 +64,13 @@ async def test_outside_a_run_the_labs_page_has_the_dashboards_operations(
     lab.hub.load(ok=7)
     dashboard, status = find_dashboard(lab.cache, SYSTEM), lab.hub.get_status("lab", "")
     assert dashboard is not None
-    monkeypatch.setattr(lab.hub, "get_status", lambda _, name: status if name == dashboard.hub_name else None)
+    assert status is not None
+
+    def get_status(_namespace: str, name: str) -> LoadStatus | None:
+        fresh = msgspec.structs.replace(status, monotonic_ns=time.monotonic_ns())
+        return fresh if name == dashboard.hub_name else None
+
+    monkeypatch.setattr(lab.hub, "get_status", get_status)
     async with serving(lab) as (page, _), page.get("/v1/lab/stream") as answer:
         tick = await first(changes(answer), Tick)
     assert list(tick.loads) == ["Clients/lab/locks"]
