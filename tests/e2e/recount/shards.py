@@ -165,35 +165,51 @@ def shards_taken_over(run: Run) -> float:
 
 
 def _under_load(run: Run, phase: str | None = None) -> range:
-    """Returns the period from a second after the first write until 100 ms after the last."""
+    """Returns the period from the first write to the last."""
     calls = [call for call in run.calls if call.is_write] or run.calls
     first = run.calls[0] if run.of_type("PhaseBegan") else calls[0]
-    return range(first.start + 10**9, end_of(run, phase) + 10**8 + 1)
+    return range(first.start, end_of(run, phase))
 
 
-def _samples(run: Run, phase: str | None = None) -> list[Json]:
-    during = _under_load(run, phase)
-    return [event for event in run.of_type("LoadSeen") if event["timeNs"] in during]
-
-
-def _imbalance(samples: list[Json]) -> float:
-    loads = [event["facts"]["nodes"] for event in samples]
-    totals = [sum(load.get(node, 0) for load in loads) for node in loads[-1]]
-    return max(totals) / fmean(totals)
+def _served(run: Run, start: int, end: int) -> dict[str, float]:
+    """Returns each node's mean rate in the period, from the intervals in which the node measured it."""
+    intervals = []
+    for event in run.of_type("LoadSeen"):
+        for node, seconds, served, _, _, age in event["facts"]["intervals"]:
+            intervals.append((event["timeNs"] - round(age * 10**9), round(seconds * 10**9), node, served))
+    previous_end: dict[str, int] = {}
+    weighted: dict[str, list[tuple[float, int]]] = {}
+    for ended, length, node, served in sorted(intervals, key=lambda interval: interval[0]):
+        began = ended - length
+        if node in previous_end and began < previous_end[node] + 10**9 // 4:
+            began = previous_end[node]
+        previous_end[node] = ended
+        if (overlap := min(ended, end) - max(began, start)) > 0:
+            weighted.setdefault(node, []).append((served, overlap))
+    return {node: fmean(*zip(*pairs, strict=True)) for node, pairs in weighted.items()}
 
 
 @figure("imbalanceBefore")
 def imbalance_before(run: Run) -> float:
-    """Returns the imbalance in the last second before any mitigation, or else in the first five seconds."""
-    samples, end = _samples(run), _under_load(run).stop
-    mitigations = [e["timeNs"] for e in run.of_type("CureApplied", "MoveBegun") if e["timeNs"] < end]
-    earlier = [event for event in samples if mitigations and event["timeNs"] <= mitigations[0]]
-    return _imbalance(earlier[-1:] or samples[:5])
+    """Returns the imbalance in a second shortly before any mitigation, or else in the first five seconds."""
+    load = _under_load(run)
+    acted = next((event["timeNs"] for event in run.of_type("CureApplied", "MoveBegun")), load.start)
+    rates = {}
+    if load.start < acted <= load.stop:
+        rates = _served(run, max(load.start, acted - 15 * 10**8), acted - 5 * 10**8)
+    rates = rates or _served(run, load.start, min(load.stop, load.start + 5 * 10**9))
+    return max(rates.values()) / fmean(rates.values())
 
 
 @figure("imbalanceAfter")
 def imbalance_after(run: Run, phase: str | None = None) -> float:
-    return _imbalance(_samples(run, phase)[-5:])
+    """Returns the imbalance in the last five seconds, among the nodes that were still there in the last."""
+    load = _under_load(run, phase)
+    samples = run.of_type("LoadSeen")
+    last = next((event for event in samples if event["timeNs"] >= load.stop - 10**9), samples[-1])
+    served = _served(run, max(load.start, load.stop - 5 * 10**9), load.stop)
+    rates = [rate for node, rate in served.items() if node in last["facts"]["nodes"]]
+    return max(rates) / fmean(rates)
 
 
 @rule(r"^The busiest node carried <n> times the mean load at first, and <n> times in the end")

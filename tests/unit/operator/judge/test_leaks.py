@@ -198,6 +198,6 @@ def test_the_report_names_the_leak_among_many_containers(tmp_path: Path) -> None
     report = render_report(load_run(tmp_path), verdict)
     section = report.partition('id="resource-usage"')[2].partition("</details>")[0]
     assert "web-&lt;b&gt;/app: 10 → 106</span>" in section
-    assert section.count("<path") == 3 * 40
+    assert section.count("<path") == 2 * 3 * 40  # Each chart is also drawn for a phone.
     assert "not drawn: 10" in section
     assert "web-<b>" not in report

@@ -40,7 +40,7 @@ class NodeStatus(msgspec.Struct, frozen=True, rename="camel"):
     """The number of shards that it leads."""
     holds: int = 0
     operations_per_second: float = 0.0
-    """In the second before its latest report, like `refused_per_second`."""
+    """The operations that it served in the second before its latest report."""
     refused_per_second: float = 0.0
     """Operations refused for lack of capacity."""
     capacity: float | None = None
