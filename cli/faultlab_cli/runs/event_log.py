@@ -3,7 +3,7 @@
 The run's `events.ndjson` has all events, and `faultlab events --run FOLDER` prints them.
 """
 
-from collections import Counter
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 from math import inf
@@ -16,8 +16,6 @@ from rich.text import Text
 
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import FaultEffect, LoadAdjustment
-from faultlab.contract.facts.locks import LateWrite, TwoHolders
-from faultlab.contract.locks import OVERLAP
 from faultlab.contract.run import RunEvent
 from faultlab.text import format_count, join_names, pluralize
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
@@ -40,6 +38,8 @@ _CAMPAIGNING: Final = {"ElectionStarted", "LeaderLost", "RoleChanged"}
 _STARTING_PHASES: Final = {"Deploy", "Healthy"}
 _ROUTINE: Final = {"LoadStarted", "LoadFinished", "Measured"}
 """The events that get no colour. Any other event without a style of its own is shown as a warning."""
+_NUMBER: Final = re.compile(r"(?<![\w-])\d[\d.,]*")
+"""A number that is no part of a name."""
 
 
 class EventLog:
@@ -98,8 +98,8 @@ class _EventRewriter:
         """Maps each killed member that may not run yet to the label of its fault."""
         self._reported_in_term: set[tuple[str | None, int, str]] = set()
         self._lowered_rates: tuple[float, float] | None = None
-        self._violations = Counter[tuple[str, str]]()
-        """How often each lock was violated in each way, since the latest fault or phase began."""
+        self._alarms: dict[tuple[str | None, str], tuple[str, int]] = {}
+        """The first message and the count of each kind of alarm since the latest fault or phase began."""
         self._has_stalled = False
         self._last_message = ""
 
@@ -112,8 +112,8 @@ class _EventRewriter:
         if self._phase == "Done" or (event.source, event.type) in _REDUNDANT:
             return
         if event.type in ("Injected", "PhaseChanged"):
-            yield from self._report_repeated_violations(event)
-        if self._count_violation(event) > 1:
+            yield from self._report_repeated_alarms(event)
+        if event.source == "member" and event.weight == "alarm" and self._count_alarm(event) > 1:
             return
         if event.type == "PhaseChanged":
             self._phase = event.subject
@@ -132,24 +132,20 @@ class _EventRewriter:
             self._last_message = message
             yield replace(event, message=message)
 
-    def _count_violation(self, event: RunEvent) -> int:
-        """Counts a violation of a lock, and returns how many of its kind there are. Others count as 0."""
-        if write := facts_of(event, LateWrite):
-            kind = (write.lock, "accepted late write" if write.accepted else "refused late write")
-        elif event.type == OVERLAP and (holders := facts_of(event, TwoHolders)):
-            kind = (holders.lock, "overlap")
-        else:
-            return 0
-        self._violations[kind] += 1
-        return self._violations[kind]
+    def _count_alarm(self, event: RunEvent) -> int:
+        """Counts an alarm, and returns how many of its member's read the same apart from their numbers."""
+        kind = (event.subject, _NUMBER.sub("", event.message))
+        first, count = self._alarms.get(kind, (event.message, 0))
+        self._alarms[kind] = (first, count + 1)
+        return count + 1
 
-    def _report_repeated_violations(self, event: RunEvent) -> Iterator[RunEvent]:
-        """Yields one event for each kind of violation of which only the first was printed."""
-        for (lock, noun), count in self._violations.items():
+    def _report_repeated_alarms(self, event: RunEvent) -> Iterator[RunEvent]:
+        """Yields one event for each kind of alarm of which only the first was printed."""
+        for first, count in self._alarms.values():
             if count > 1:
-                message = f"{lock} had {format_count(count - 1, f'more {noun}')}"
-                yield replace(event, type="RepeatedViolations", message=message)
-        self._violations.clear()
+                message = f'{format_count(count - 1, "more alarm")} like "{first}"'
+                yield replace(event, type="RepeatedAlarms", message=message)
+        self._alarms.clear()
 
     def _format_member_event(self, event: RunEvent) -> str:
         """Returns the text to print for a member's event, or an empty string to drop the event.

@@ -9,7 +9,6 @@ import pytest
 from rich.console import Console
 
 from faultlab.contract.facts.common import LoadAdjustment
-from faultlab.contract.facts.locks import TwoHolders
 from faultlab.contract.member import Weight
 from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
 from faultlab_cli.runs.event_log import REORDER_DELAY_S, EventLog
@@ -195,10 +194,11 @@ def test_a_fault_that_moves_to_a_successor_does_not_begin_again(tmp_path: Path) 
     assert [event.message.split()[-1] for event in read_run_events(tmp_path)] == ["old", "old"]
 
 
-def test_only_the_first_overlap_of_each_lock_is_printed_and_the_others_are_counted() -> None:
-    overlaps = [
-        event(second, "member", "Overlap", f"two hold {lock}", facts=TwoHolders(lock, "a", "b"))
-        for second, lock in enumerate(["redis", "redis", "redlock", "redis"], 1)
+def test_alarms_that_differ_only_in_their_numbers_are_printed_once_and_counted() -> None:
+    alarms = [
+        event(second, "member", "Overlap", f"two hold {lock} for {second}.5 s", weight="alarm")
+        for second, lock in enumerate(["lock-1", "lock-1", "lock-2", "lock-1"], 1)
     ]
-    lines = messages([*overlaps, phase(5, "Heal")])
-    assert lines == ["two hold redis", "two hold redlock", Mentioning("redis", 2, "overlaps"), "Heal"]
+    first, other, repeats, _ = messages([*alarms, phase(5, "Heal")])
+    assert (first, other) == (alarms[0].message, alarms[2].message)
+    assert repeats == Mentioning("2 more", "lock-1")
