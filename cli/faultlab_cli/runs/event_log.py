@@ -98,8 +98,8 @@ class _EventRewriter:
         """Maps each killed member that may not run yet to the label of its fault."""
         self._reported_in_term: set[tuple[str | None, int, str]] = set()
         self._lowered_rates: tuple[float, float] | None = None
-        self._alarms: dict[tuple[str | None, str], tuple[str, int]] = {}
-        """The first message and the count of each kind of alarm since the latest fault or phase began."""
+        self._repeats: dict[tuple[str | None, str], tuple[str, int]] = {}
+        """The first message and the count of each kind of member event in the current fault or phase."""
         self._has_stalled = False
         self._last_message = ""
 
@@ -112,8 +112,8 @@ class _EventRewriter:
         if self._phase == "Done" or (event.source, event.type) in _REDUNDANT:
             return
         if event.type in ("Injected", "PhaseChanged"):
-            yield from self._report_repeated_alarms(event)
-        if event.source == "member" and event.weight == "alarm" and self._count_alarm(event) > 1:
+            yield from self._report_repeats(event)
+        if event.source == "member" and event.term is None and self._count_repeats(event) > 1:
             return
         if event.type == "PhaseChanged":
             self._phase = event.subject
@@ -132,20 +132,20 @@ class _EventRewriter:
             self._last_message = message
             yield replace(event, message=message)
 
-    def _count_alarm(self, event: RunEvent) -> int:
-        """Counts an alarm, and returns how many of its member's read the same apart from their numbers."""
+    def _count_repeats(self, event: RunEvent) -> int:
+        """Counts an event, and returns how many of its member's read the same apart from their numbers."""
         kind = (event.subject, _NUMBER.sub("", event.message))
-        first, count = self._alarms.get(kind, (event.message, 0))
-        self._alarms[kind] = (first, count + 1)
+        first, count = self._repeats.get(kind, (event.message, 0))
+        self._repeats[kind] = (first, count + 1)
         return count + 1
 
-    def _report_repeated_alarms(self, event: RunEvent) -> Iterator[RunEvent]:
-        """Yields one event for each kind of alarm of which only the first was printed."""
-        for first, count in self._alarms.values():
+    def _report_repeats(self, event: RunEvent) -> Iterator[RunEvent]:
+        """Yields one event for each kind of member event of which only the first was printed."""
+        for first, count in self._repeats.values():
             if count > 1:
-                message = f'{format_count(count - 1, "more alarm")} like "{first}"'
-                yield replace(event, type="RepeatedAlarms", message=message)
-        self._alarms.clear()
+                message = f'{format_count(count - 1, "more event")} like "{first}"'
+                yield replace(event, type="Repeats", message=message)
+        self._repeats.clear()
 
     def _format_member_event(self, event: RunEvent) -> str:
         """Returns the text to print for a member's event, or an empty string to drop the event.

@@ -194,11 +194,11 @@ def test_a_fault_that_moves_to_a_successor_does_not_begin_again(tmp_path: Path) 
     assert [event.message.split()[-1] for event in read_run_events(tmp_path)] == ["old", "old"]
 
 
-def test_alarms_that_differ_only_in_their_numbers_are_printed_once_and_counted() -> None:
-    alarms = [
-        event(second, "member", "Overlap", f"two hold {lock} for {second}.5 s", weight="alarm")
+def test_a_members_events_that_differ_only_in_their_numbers_are_printed_once_and_counted() -> None:
+    overlaps = [
+        event(second, "member", "Overlap", f"two hold {lock} for {second}.5 s")
         for second, lock in enumerate(["lock-1", "lock-1", "lock-2", "lock-1"], 1)
     ]
-    first, other, repeats, _ = messages([*alarms, phase(5, "Heal")])
-    assert (first, other) == (alarms[0].message, alarms[2].message)
+    first, other, repeats, _ = messages([*overlaps, phase(5, "Heal")])
+    assert (first, other) == (overlaps[0].message, overlaps[2].message)
     assert repeats == Mentioning("2 more", "lock-1")
