@@ -82,7 +82,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     # Audits count even if the scenario does not list them among its expectations.
     if not any(check.check == AUDIT.name for check in checks):
         checks += audits
-    if record.is_request_load and not measured.run.operations:
+    if record.has_load and not measured.run.operations:
         checks = [_void_pass(check) for check in checks]
     # These doubts come last, because they depend on the checks' results.
     doubts += (*find_power_failure_doubts(record, checks), *find_busy_machine_doubts(checks))
@@ -97,8 +97,8 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
 
 
 def _void_pass(check: CheckRecord) -> CheckRecord:
-    """Returns a passed check as not tested, for a service that got no request. Others stay as they are."""
-    if check.result != "pass" or check.anomaly is not None:
+    """Returns a check that passed on nothing as not tested, for a load that sent no request."""
+    if check.result != "pass" or check.operations or check.anomaly is not None:
         return check
     message = "not tested, because no request was recorded"
     return msgspec.structs.replace(check, result="unknown", message=message, exercised=False, held="")
