@@ -115,7 +115,7 @@ class Page {
   readonly #showConnection = (connection: Connection, silentMs = 0): void => {
     if (this.#connected) this.#lostMs = this.#getLabTimeMs() - silentMs;
     this.#connected = connection === "open";
-    this.#view.isDisconnected = connection === "lost";
+    this.#view.isDisconnected = !this.#connected;
     document.body.classList.toggle("stopped", connection === "stopped");
     if (this.#connected) {
       void this.#showRefusal();

@@ -2,6 +2,7 @@
 
 import dataclasses
 from collections.abc import AsyncIterator
+from datetime import timedelta
 from typing import Any
 
 import msgspec
@@ -193,3 +194,17 @@ async def test_after_a_reload_the_page_shows_the_totals_of_the_status_and_a_stop
     await reload(chromium)
     assert_mentions(await chromium.until(BOARD), "4 accepted", "3 refused", "2 times", "10.4 s")
     await read(chromium, ".clients .role", "stopped")
+
+
+async def test_a_picture_that_counts_events_says_so_if_its_system_is_older_than_the_page_knows(
+    lab: Lab, operator: Operator, chromium: Browser
+) -> None:
+    now = lab.services.clock.now()
+    for name, created in (("old", now - timedelta(hours=1)), ("new", now + timedelta(hours=1))):
+        metadata = {"name": name, "namespace": "lab", "uid": name, "creationTimestamp": format_time(created)}
+        lab.cache.put({"kind": "OrderProcessing", "metadata": metadata, "spec": {"transactions": "saga"}})
+    await operator.start()
+    await chromium.open(operator.url)
+    for name, warns in (("old", True), ("new", False)):
+        text = await chromium.until(f"document.querySelector('[aria-label=\"{name} in lab\"]')?.innerText")
+        assert ("may have missed" in text) == warns
