@@ -11,11 +11,10 @@ from faultlab.contract import web_ui
 from faultlab_course.mechanism import Panel
 from faultlab_course.real_runs.teaching import CLIENTS, Cue, FinishedRun, Teaching
 from faultlab_course.run import Member, Step, Tone
-from faultlab_operator.common.times import NS_PER_MS
+from faultlab_operator.common.times import NS_PER_MS, parse_unix_ms
 from faultlab_operator.replay.members import MemberTracker
-from faultlab_operator.replay.outages import iter_process_outages
+from faultlab_operator.replay.outages import iter_fault_outages
 from faultlab_operator.replay.playback import RecordedRun
-from faultlab_operator.replay.view_model import parse_unix_ms
 
 _State = Literal["up", "paused", "down"]
 _TONES: Final[dict[_State, Tone]] = {"paused": "warn", "down": "bad"}
@@ -55,7 +54,7 @@ class StepBuilder:
         self._any_name = re.compile(rf"(?<![\w-])({'|'.join(map(re.escape, run.members))})(?![\w-])")
         self._outages: list[_Outage] = []
         for fault in run.faults:
-            for member, from_ms, until_ms, cause in iter_process_outages(
+            for member, from_ms, until_ms, cause in iter_fault_outages(
                 stored.record, fault.record, stored.events
             ):
                 state: _State = "paused" if cause == "paused" else "down"

@@ -28,7 +28,7 @@ _WAITING_PAGE = (
     "<!doctype html><title>Faultlab</title><p>The lab's operator does not answer. Trying again.</p>"
     "<script>setTimeout(() => location.reload(), 1000)</script>"
 )
-"""It needs a script, because browsers do not refresh an address with a fragment, such as the token's link."""
+"""The page reloads by script: browsers do not refresh an address with a fragment, such as the token's."""
 _LOOPBACK_NAMES = ("127.0.0.1", "localhost", "::1")
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]

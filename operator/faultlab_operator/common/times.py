@@ -35,6 +35,11 @@ def parse_wall_ns(text: str) -> int:
     return (parse_time(text) - _EPOCH) // _MICROSECOND * 1000
 
 
+def parse_unix_ms(text: str | None) -> int | None:
+    """Converts an RFC 3339 time to Unix milliseconds; returns None for a missing time."""
+    return parse_wall_ns(text) // NS_PER_MS if text else None
+
+
 def format_wall_ns(nanoseconds: int) -> str:
     """Formats nanoseconds since the epoch as an RFC 3339 time with microseconds."""
     return format_time(_EPOCH + timedelta(microseconds=nanoseconds // 1000))

@@ -8,7 +8,7 @@ A kind can also work throughout a scenario's run (`RunHook`), and add to its ver
 """
 
 import random
-from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
 import msgspec
 
 from faultlab.contract.replacement import Replacement
+from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab_chaos.contract.wire import AnyInjection, InjectionState
 from faultlab_operator.faults.pods import ContainerChoice, PodLocation
 from faultlab_operator.faults.resource import FaultResource
@@ -120,6 +121,20 @@ class Proof(NamedTuple):
     pending: bool = False
     """Whether the proof fails only because no real traffic has met the fault so far, which is no discrepancy.
     """
+
+
+class Outage(NamedTuple):
+    """A member did not serve from `from_ms` until `until_ms`, which is None if it never did again."""
+
+    member: str
+    from_ms: int
+    until_ms: int | None
+    state: Literal["down", "paused", "unready"] = "down"
+    """A pod that is `unready` runs, but its Service sends it nothing."""
+
+    def covers(self, at_ms: int) -> bool:
+        """Returns whether the outage lasts at this time."""
+        return self.from_ms <= at_ms and (self.until_ms is None or at_ms < self.until_ms)
 
 
 class UiAction(NamedTuple):
@@ -325,6 +340,8 @@ class FaultKind[FaultT: FaultResource](NamedTuple):
 
     Returns None for a fault on the links between members.
     """
+    iter_outages: Callable[[FaultT, FaultRecord, Sequence[RunEvent]], Iterable[Outage]] = lambda *_: ()
+    """Yields when the fault kept members down or paused in a past run, given its record and the events."""
     gestures: tuple[UiAction, ...] = ()
     """The actions that the web UI offers for this kind."""
     verb_for: Callable[[FaultT], Verb | None] = lambda _: None

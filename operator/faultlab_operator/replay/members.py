@@ -10,9 +10,10 @@ from faultlab.contract.facts.common import Campaign, Machine, ReplicaState
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView, RunEvent
 from faultlab.contract.web_ui import LogEnds, Spread, System, Tick
+from faultlab_operator.common.times import parse_unix_ms
 from faultlab_operator.core import Key
+from faultlab_operator.faults.contract import Outage
 from faultlab_operator.judge.leadership import is_election
-from faultlab_operator.replay.outages import Outage
 from faultlab_operator.replay.pods import (
     JOINED,
     find_absent_pods,
@@ -23,7 +24,6 @@ from faultlab_operator.replay.view_model import (
     build_system_document,
     get_drawing,
     get_placements,
-    parse_unix_ms,
 )
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems import SYSTEMS

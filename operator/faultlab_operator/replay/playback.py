@@ -29,6 +29,7 @@ from faultlab.history.events import Event, HistoryError
 from faultlab.history.reading import read_events
 from faultlab_operator.common.formatting import describe_failpoint
 from faultlab_operator.common.load_pods import get_load_pod_name
+from faultlab_operator.common.times import parse_unix_ms
 from faultlab_operator.core import Key
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.judge.steady.requests import RequestClassifier
@@ -48,7 +49,6 @@ from faultlab_operator.replay.view_model import (
     format_id,
     get_fault_effect,
     parse_fault,
-    parse_unix_ms,
 )
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.reading import read_record, read_run_events

@@ -17,12 +17,11 @@ from faultlab.contract.web_ui import Mark
 from faultlab.history.operations import Operation
 from faultlab.text import format_count
 from faultlab_operator.common.formatting import format_duration
-from faultlab_operator.common.times import NS_PER_MS
+from faultlab_operator.common.times import NS_PER_MS, parse_unix_ms
 from faultlab_operator.judge.linearizability import MODEL, STALE_MODEL
 from faultlab_operator.judge.steady.evidence import describe_request_failure
 from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.replay.values import format_value
-from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.runs.reading import read_record
 from faultlab_operator.systems import SYSTEMS
 

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.web_ui import TICK_MS, Slice
-from faultlab_operator.replay.view_model import parse_unix_ms
+from faultlab_operator.common.times import parse_unix_ms
 
 MAX_SAMPLES: Final = 16
 """How many statuses of one load are kept."""

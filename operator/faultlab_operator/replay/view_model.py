@@ -15,7 +15,6 @@ from faultlab.masking.manifests import omit_user_code
 from faultlab_operator.common.edges import MAX_LISTED, group_sources_by_target
 from faultlab_operator.common.formatting import format_quantity
 from faultlab_operator.common.presentation import get_check_state
-from faultlab_operator.common.times import NS_PER_MS, parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
@@ -25,11 +24,6 @@ from faultlab_operator.judge.figures.bounds import describe_bounds
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS, Place
-
-
-def parse_unix_ms(text: str | None) -> int | None:
-    """Converts an RFC 3339 time to Unix milliseconds; returns None for a missing time."""
-    return parse_wall_ns(text) // NS_PER_MS if text else None
 
 
 def format_id(key: Key) -> str:

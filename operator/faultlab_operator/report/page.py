@@ -18,7 +18,7 @@ from faultlab.contract.summary import Figure
 from faultlab.contract.web_ui import Change
 from faultlab_operator.common.formatting import format_history_time, format_term_suffix
 from faultlab_operator.common.presentation import MAX_TILES, REMEDIES_HEADING, classify_harm, list_statistics
-from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.common.times import NS_PER_S, parse_unix_ms
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.diagnosis.findings import Diagnosis
 from faultlab_operator.judge.leadership import is_election
@@ -30,7 +30,6 @@ from faultlab_operator.judge.story.faults import describe_restarts, find_fenced_
 from faultlab_operator.judge.windows import to_history_ns
 from faultlab_operator.replay.outages import explain_paused_starts, find_outages
 from faultlab_operator.replay.proofs import extract_proofs
-from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.report import charts, pods, reproduce, sections
 from faultlab_operator.report.connections import render_connection_charts
 from faultlab_operator.report.diagnostics import render_diagnostics

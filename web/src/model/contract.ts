@@ -44,6 +44,7 @@ export interface Drawing {
   titles?: Titles;
   legend?: Key[];
   help?: string[];
+  mitigatorModes?: Record<string, string>;
   settings?: Record<string, unknown>;
 }
 

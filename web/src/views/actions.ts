@@ -10,11 +10,8 @@ import type { Panel } from "../ui/panel.ts";
 import type { Selection } from "../topology/topology.ts";
 import { fetchDocument } from "../model/request.ts";
 import { formatCount } from "../model/format.ts";
-import type { Settings } from "../systems/sharding/model.ts";
 import { Form, isRepeatedClick } from "./action-form.ts";
 import type { View } from "./view.ts";
-
-const MITIGATOR_MODES = { off: "Off", observe: "Observe", act: "On" };
 
 export class Actions {
   readonly root = el("div", { class: "tools" });
@@ -96,17 +93,17 @@ export class Actions {
 
   /** Fills the top of a system's card: how to inject a fault, and the switch of a mitigator. */
   drawControls(container: HTMLElement, system: System): void {
-    const { mitigator }: Settings = system.drawing?.settings ?? {};
-    const action = mitigator && this.#actions.find(({ on }) => on === "mitigator");
+    const { mitigator }: { mitigator?: { mode?: string } } = system.drawing?.settings ?? {};
+    const action = system.drawing?.mitigatorModes && this.#actions.find(({ on }) => on === "mitigator");
     const folded = container.parentElement?.querySelector(":scope > details:not([open]) > summary")?.textContent;
     const hint = folded ? `To inject a fault, open “${folded}” and click a member.` : "To inject a fault, click a member or a line.";
     renderIfChanged(container, JSON.stringify([hint, !!action]), () => [el("p", { class: "hint" }, hint), action && this.#drawSwitch(action, system)]);
     for (const button of container.querySelectorAll("button")) setAttribute(button, "aria-pressed", String(button.value === mitigator?.mode));
   }
 
-  #drawSwitch(action: Action, { id, name }: System): HTMLElement {
+  #drawSwitch(action: Action, { id, name, drawing }: System): HTMLElement {
     const title = `${action.title} of ${name}`;
-    const buttons = Object.entries(MITIGATOR_MODES).map(([mode, label]) => {
+    const buttons = Object.entries(drawing?.mitigatorModes ?? {}).map(([mode, label]) => {
       const click = (event: MouseEvent): void => {
         if (isRepeatedClick(event)) return;
         const form = this.#open(title);

@@ -4,6 +4,7 @@ from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, UiAction, Verb
 from faultlab_operator.faults.process.children import choose_children
+from faultlab_operator.faults.process.outages import iter_outages
 from faultlab_operator.faults.process.processes import (
     OBSTACLES,
     choose,
@@ -29,6 +30,7 @@ FAULT: Final = FaultKind(
     shift_end_ms=compute_end_shift_ms,
     obstacles=OBSTACLES,
     makes=lambda fault: {"pause": "paused", "kill": "killed"}.get(fault.spec.action, "child killed"),
+    iter_outages=iter_outages,
     verb_for=choose_verb,
     kills=lambda fault: frozenset(victim.container for victim in fault.status.killed),
     # A kubelet's SIGTERM to a paused process is delivered only when the pause ends.

@@ -258,10 +258,11 @@ class Actions:
         Raises 422 for any other system, and for a Scenario's store, whose verdict names its settings.
         """
         key, obj = self._find_system(action_request)
-        if key.kind != "ShardedStore" or action_request.mode is None:
-            raise web.HTTPUnprocessableEntity(
-                text=f"{MITIGATOR.name} needs a ShardedStore, and a mode: off, observe or act\n"
-            )
+        drawing = SYSTEMS[key.kind].display.drawing
+        if not (drawing and drawing.mitigator_modes):
+            raise web.HTTPUnprocessableEntity(text=f"{key.kind} {key.name} has no mitigator\n")
+        if action_request.mode not in drawing.mitigator_modes:
+            raise web.HTTPUnprocessableEntity(text=f"write a mode: {', '.join(drawing.mitigator_modes)}\n")
         if list_scenario_owners(obj):
             raise web.HTTPUnprocessableEntity(
                 text=f"{key.name} belongs to a scenario, whose verdict is about the scenario's own settings: "
@@ -270,7 +271,7 @@ class Actions:
         patch = {"spec": {"mitigator": {"mode": action_request.mode}}}
         if not action_request.preview:
             await self._services.kube.patch(*key, patch)
-        command = f"kubectl patch shardedstore {key.name} -n {key.namespace} --type merge -p"
+        command = f"kubectl patch {key.kind.lower()} {key.name} -n {key.namespace} --type merge -p"
         return Done("", command=f"{command} '{json.dumps(patch)}'")
 
     async def _run_library_scenario(self, action_request: Order) -> Done:

@@ -21,6 +21,7 @@ from faultlab.contract.web_ui import (
 )
 from faultlab_operator.common.load_pods import get_load_pod_name
 from faultlab_operator.common.readiness import get_condition
+from faultlab_operator.common.times import parse_unix_ms
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.core.keys import get_object_key
@@ -51,7 +52,6 @@ from faultlab_operator.replay.view_model import (
     get_key_value_protocol,
     get_placements,
     get_workload_names,
-    parse_unix_ms,
 )
 from faultlab_operator.scenario.collection.external_histories import get_writer_statuses
 from faultlab_operator.scenario.collection.status_merge import merge_statuses

@@ -14,6 +14,7 @@ from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.web_ui import TICK_MS, Gone, LogEnds, Mark, Run, Spread, Tick
 from faultlab_operator.children.status_types import OVERLOADED
 from faultlab_operator.common.readiness import get_condition
+from faultlab_operator.common.times import parse_unix_ms
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
@@ -24,7 +25,7 @@ from faultlab_operator.http.web_ui.journal import RETENTION_MS, Journal
 from faultlab_operator.http.web_ui.lab_snapshot import LabDocument, LabSnapshots
 from faultlab_operator.http.web_ui.verdicts import VerdictCache
 from faultlab_operator.replay.throughput import Throughput, get_last_tick_end
-from faultlab_operator.replay.view_model import format_id, parse_unix_ms, pick_replica_fields
+from faultlab_operator.replay.view_model import format_id, pick_replica_fields
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS

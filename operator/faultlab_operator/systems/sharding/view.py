@@ -32,6 +32,7 @@ DRAWING: Final = Drawing(
         Key("refused or lost", "ring", "bad"),
         Key("In the circle: the directory's term."),
     ),
+    mitigator_modes={"off": "Off", "observe": "Observe", "act": "On"},
     help=(
         "The keys are divided into shards, and each shard has one node as its leader. Each row of the chart "
         "is a node. It refuses what exceeds its capacity, even while the other nodes are idle.",

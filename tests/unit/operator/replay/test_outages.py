@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from faultlab.contract.run import FaultGap, FaultRecord, RunEvent
+from faultlab_operator.common.times import parse_unix_ms
 from faultlab_operator.replay.outages import find_outages
-from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.report.sections import render_faults
 from faultlab_operator.runs.record import RunRecord
 

@@ -51,7 +51,7 @@ class Order(Document, frozen=True, forbid_unknown_fields=True):
     """Where to run a scenario, or whose faults to heal. Without it `heal` covers all namespaces."""
     faults: tuple[str, ...] | None = None
     """Heal only the faults with these ids."""
-    mode: Literal["off", "observe", "act"] | None = None
+    mode: str | None = None
     """The new `spec.mitigator.mode` of `system`."""
 
 

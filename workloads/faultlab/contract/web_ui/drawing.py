@@ -43,5 +43,7 @@ class Drawing(Document, frozen=True):
     legend: tuple[Key, ...] | None = None
     help: tuple[str, ...] | None = None
     """The paragraphs under "What do I see here?"."""
+    mitigator_modes: dict[str, str] | None = None
+    """For a system with a mitigator: the values of `spec.mitigator.mode`, and their labels on the switch."""
     settings: dict[str, Any] | None = None
     """The system's spec with its defaults. The lab fills it in where `picture` is set."""

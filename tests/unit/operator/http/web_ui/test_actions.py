@@ -154,8 +154,7 @@ async def test_nothing_is_done_for_other_sites_even_with_it(
         ({**PAUSE, "action": "read", "key": "k", "member": "demo-9"}, 422, "member of demo-0"),
         ({**PAUSE, "action": "read"}, 422, "needs a key"),
         ({**PAUSE, "action": "write", "key": "k"}, 422, "and a value"),
-        ({"action": "mitigator", "system": "RaftCluster/lab/demo", "mode": "act"}, 422, "ShardedStore"),
-        ({"action": "mitigator", "mode": "on"}, 400, "mode"),
+        ({"action": "mitigator", "system": "RaftCluster/lab/demo", "mode": "act"}, 422, "no mitigator"),
     ],
 )
 async def test_what_cannot_be_done_is_refused_with_what_to_write(
@@ -261,6 +260,7 @@ async def test_the_mitigator_of_a_scenarios_store_is_left_alone(
     lab.cache.put({"kind": "ShardedStore", "metadata": metadata, "spec": {}})
     order = {"action": "mitigator", "system": "ShardedStore/lab/shards", "mode": "act"}
     assert_mentions((await refusal(page, order))[1], "scenario", "--set")
+    assert_mentions((await refusal(page, order | {"mode": "on"}))[1], "off, observe, act")
     assert not kube.patched
 
 

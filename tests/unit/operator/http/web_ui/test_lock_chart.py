@@ -11,9 +11,9 @@ from faultlab.contract.web_ui import Holds, Mark
 from faultlab.contract.web_ui.locks import TenureSpan
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
+from faultlab_operator.common.times import parse_unix_ms
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
-from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.runs.reading import read_run_events
 from faultlab_operator.runs.record import HISTORY_FILE, REPORT_FILE
 from faultlab_operator.systems.locks.timeline import build_timeline

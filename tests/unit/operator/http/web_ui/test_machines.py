@@ -11,14 +11,13 @@ from faultlab.contract.facts.common import Machine
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView
 from faultlab.contract.web_ui import Change, Fault, Mark, System
-from faultlab_operator.common.times import format_time
+from faultlab_operator.common.times import format_time, parse_unix_ms
 from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.web_ui.journal import Journal
 from faultlab_operator.http.web_ui.lab_snapshot import LabSnapshots
 from faultlab_operator.http.web_ui.watcher import LabWatcher
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import build_replay
-from faultlab_operator.replay.view_model import parse_unix_ms
 from faultlab_operator.runs.reading import read_run_events
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.event_collector import EventCollector
