@@ -80,7 +80,7 @@ def requests_in(run: Run, start: int, end: int, cutoff: int, *, is_fault: bool) 
         if call.start >= end or not (call.start >= start or reaches_in) or not (answered or late):
             continue
         last = call.completion if answered and call.completion else {"type": "info", "error": "timeout"}
-        kind, status = "" if last["type"] == "ok" else last["error"].split(":")[0], last.get("value")
+        kind, status = "" if last["type"] == "ok" else last.get("error", "").split(":")[0], last.get("value")
         kind = "rejected" if kind == "unclassified" else kind
         codes = [pattern.replace("x", ".") for pattern in failures]
         hung, failure = late or kind == "timeout", ""
