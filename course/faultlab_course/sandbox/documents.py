@@ -73,6 +73,8 @@ class Verdict(RunDocument, frozen=True, kw_only=True):
 
     result: Literal["valid", "invalid", "unknown"]
     """Whether the history is linearizable."""
+    allows_siblings: bool
+    """Whether the model lets a read return the values of several concurrent writes."""
     text: str
     checks: tuple[Check, ...]
 
@@ -118,6 +120,8 @@ class Task(RunDocument, frozen=True, kw_only=True):
     lesson: str
     goals: tuple[Progress, ...]
     solved: bool
+    replayed: bool
+    """Whether some of the actions come from a replay of the solution, and not from the student."""
     safe: bool
     safe_title: str
     compared_link: str

@@ -33,7 +33,7 @@ class Start(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     safe: bool = False
     """Whether the challenge runs without its weakness, for comparison."""
     replay: bool = False
-    """Whether the actions are a replay of the challenge's solution, which is then explained."""
+    """Whether the actions begin with a replay of the challenge's solution, which earns no tick."""
     actions: tuple[str, ...] = ()
     at: int | None = None
     """The position to show, by default the end. Each action counts as one, and so do 10 ms of waiting."""

@@ -43,6 +43,7 @@ export interface Request {
 
 export interface Verdict {
   result: "valid" | "invalid" | "unknown";
+  allowsSiblings: boolean;
   text: string;
   checks: { name: string; rule: string; broken?: string }[];
 }
@@ -62,6 +63,7 @@ export interface Task {
   lesson: string;
   goals: { text: string; reached: boolean }[];
   solved: boolean;
+  replayed: boolean;
   safe: boolean;
   safeTitle: string;
   comparedLink: string;

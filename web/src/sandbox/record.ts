@@ -2,17 +2,20 @@
 
 import { el } from "../ui/dom.ts";
 import { formatSeconds } from "./documents.ts";
-import type { Note, View } from "./documents.ts";
+import type { Note, Verdict, View } from "./documents.ts";
 
 const MAX_ARRIVALS = 2;
 const RESULTS = { valid: "✓ Linearizable", invalid: "✗ Not linearizable", unknown: "? Undecided" };
 
+const formatResult = ({ result, allowsSiblings }: Verdict): string => RESULTS[result] + (allowsSiblings && result === "valid" ? ", with siblings" : "");
+
 /** Draws the verdict in a few words, for the bar that stays in view. */
-export function drawBadges({ verdict: { result, checks }, task }: View): (HTMLElement | undefined)[] {
+export function drawBadges({ verdict, task }: View): (HTMLElement | undefined)[] {
+  const { result, checks } = verdict;
   const reached = task?.goals.filter((goal) => goal.reached).length;
   const broken = checks.filter((check) => check.broken).length;
   return [
-    el("span", { class: `badge is-${{ valid: "good", invalid: "bad", unknown: "warn" }[result]}` }, RESULTS[result]),
+    el("span", { class: `badge is-${{ valid: "good", invalid: "bad", unknown: "warn" }[result]}` }, formatResult(verdict)),
     el("span", { class: `badge is-${broken ? "bad" : "good"}` }, broken ? `✗ ${broken} invariant${broken > 1 ? "s" : ""} broken` : "✓ Invariants hold"),
     task && el("span", { class: task.solved ? "badge is-good solved" : "badge is-main" }, task.solved ? "Solved" : `${reached} of ${task.goals.length} goals`),
   ];
@@ -25,7 +28,7 @@ export function drawVerdict({ verdict, requests }: View): HTMLElement[] {
     el("b", { class: `is-${tone}` }, answer)));
   return [
     el("h3", {}, "What the clients saw"),
-    el("p", { class: verdict.result === "invalid" && "is-bad" }, el("b", {}, `${RESULTS[verdict.result]}. `), verdict.text),
+    el("p", { class: verdict.result === "invalid" && "is-bad" }, el("b", {}, `${formatResult(verdict)}. `), verdict.text),
     ...rows.length ? [el("div", { class: "requests", role: "group", "aria-label": "Requests", tabindex: 0 }, el("ol", {}, ...rows))] : [],
     el("h3", {}, "Invariants"),
     el("ul", { class: "checks" }, ...verdict.checks.map(({ name, rule, broken }) => el("li", {},

@@ -51,7 +51,6 @@ export class Sandbox {
   /** The state before the latest thing happened, against which changes are marked. */
   #previousState: Panel[] = [];
   #view: View | undefined;
-  #hasActed = false;
   #address = location.hash;
   #addressTimer: number | undefined;
 
@@ -105,6 +104,7 @@ export class Sandbox {
     const isContinuation = previous && ["act", "step", "play"].includes(command);
     if (!isContinuation) this.#previousState = [];
     else if (view.notes.at(-1)?.position !== previous.notes.at(-1)?.position) this.#previousState = previous.state;
+    if (isContinuation) this.#tickIfEarned(view, previous, command);
 
     this.#showSelection();
     this.#showTime(view);
@@ -168,11 +168,14 @@ export class Sandbox {
     if (this.#card instanceof SettingsCard) this.#card.show(controls);
     if (!task || !(this.#card instanceof TaskCard)) return;
     this.#card.show(task, end > 0);
-    // Watching the solution does not count.
-    if (task.solved && !task.safe && this.#hasActed && !progress.isDone("challenge", task.name)) {
-      progress.markDone("challenge", task.name);
-      this.#menu.replaceChildren(...drawMenu(this.systems, this.system, this.challenge));
-    }
+  }
+
+  /** Ticks a challenge if the student's own new action has solved it. Replaying a solution, or the actions of a link, does not count. */
+  #tickIfEarned({ task }: View, previous: View, command: Command): void {
+    const isNewAction = command === "act" || previous.position === previous.end;
+    if (!isNewAction || previous.task?.solved || !task?.solved || task.safe || task.replayed) return;
+    progress.markDone("challenge", task.name);
+    this.#menu.replaceChildren(...drawMenu(this.systems, this.system, this.challenge));
   }
 
   #showPace(): void {
@@ -199,7 +202,7 @@ export class Sandbox {
   #fail(message: string): void {
     this.root.querySelector(".loading")?.remove();
     this.root.classList.remove("is-busy");
-    setText(this.#problem, this.#view ? message : `This link cannot be opened: ${message}`);
+    this.#problem.replaceChildren(...drawInline(this.#view ? message : `This link cannot be opened: ${message}`));
     this.#problem.hidden = false;
     if (this.#view) this.#showCard(this.#view);
   }
@@ -213,7 +216,6 @@ export class Sandbox {
   }
 
   #act(action: string): void {
-    this.#hasActed = true;
     void this.#player.send("act", () => ({ action }));
   }
 

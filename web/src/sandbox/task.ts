@@ -22,8 +22,9 @@ export class TaskCard {
   show(task: Task, hasActions: boolean): void {
     renderIfChanged(this.#goals, JSON.stringify(task.goals), () => task.goals.map(({ text, reached }) => el("li", { class: reached && "reached" },
       el("span", { role: "img", "aria-label": reached ? "reached:" : "not yet:" }, reached ? "✓" : ""), text)));
-    renderIfChanged(this.#result, String(task.solved), () => [
+    renderIfChanged(this.#result, `${task.solved} ${task.replayed}`, () => [
       task.solved && el("p", { class: "solved" }, el("strong", {}, "Solved. "), ...drawInline(task.lesson)),
+      task.solved && task.replayed && el("p", { class: "hint" }, "A replayed solution earns no tick. Start again to solve it yourself."),
       task.solved && this.next && el("a", { href: this.next.link }, `Next challenge: ${this.next.title}`),
     ]);
     setAttribute(this.#compare, "href", task.comparedLink);

@@ -17,6 +17,10 @@ _CHECK_LIMIT_MB: Final = 2
 Unlike a time limit, it gives the same verdict on every machine.
 """
 _MAX_REQUESTS_SHOWN: Final = 20
+_SIBLINGS_NOTE: Final = (
+    "With vector clocks, the model allows siblings: a write replaces only the values that its client has "
+    "read, so a read may return several."
+)
 _TONES: Final[dict[EventType, Tone]] = {"invoke": "plain", "ok": "good", "fail": "warn", "info": "warn"}
 
 
@@ -102,7 +106,11 @@ class History:
         self._has_new_results = False
 
     def summarize(self) -> str:
-        """Returns a sentence for the student on whether a single copy could have given the answers so far."""
+        """Tells the student whether a single copy could have given the answers so far."""
+        sentence = self._describe_result()
+        return f"{sentence} {_SIBLINGS_NOTE}" if self._model == "siblings" else sentence
+
+    def _describe_result(self) -> str:
         if self.result == "unknown":
             return "The checker gave up, because too many requests overlap."
         if self.result == "invalid":

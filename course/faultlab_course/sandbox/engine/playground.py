@@ -31,7 +31,7 @@ _STEP_TAIL_NS: Final = MS // 2
 """How long a step continues after its event, so that it includes the rest of a broadcast."""
 _ANSWERED_WITH_OK: Final = ("write", "update")
 _DEFINITE_ERRORS: Final = ("-NOTLEADER", "-BUSY", "-ERR", "-UNAVAILABLE")
-_REASONS: Final = {"-NOTLEADER": "no leader", "-UNAVAILABLE": "no quorum"}
+_REASONS: Final = {"-NOTLEADER": "it reaches no leader", "-UNAVAILABLE": "no quorum"}
 
 
 class Playground:
@@ -39,6 +39,8 @@ class Playground:
 
     invariants: ClassVar[Mapping[str, str]]
     """The invariants that the system's observer checks: each name with its rule in a sentence."""
+    reasons: ClassVar[Mapping[str, str]] = {}
+    """Why a request failed, for the error replies whose code alone would give a wrong reason."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -364,7 +366,8 @@ class Playground:
         if isinstance(result, str) and result.startswith("-"):
             code = result.partition(" ")[0]
             certain = code in _DEFINITE_ERRORS
-            self._fail(call, _REASONS.get(code, "refused" if certain else "no quorum"), certain=certain)
+            reason = _REASONS.get(code, "refused" if certain else "no quorum")
+            self._fail(call, self.reasons.get(result, reason), certain=certain)
             return
         value = self.on_success(call, result, term)
         if call.f in _ANSWERED_WITH_OK:
@@ -404,7 +407,12 @@ class Playground:
             Check(name=name, rule=self.invariants.get(name, ""), broken=self.broken.get(name, ""))
             for name in names
         )
-        return Verdict(result=self.history.result, text=self.history.summarize(), checks=checks)
+        return Verdict(
+            result=self.history.result,
+            allows_siblings=self.adapter.has_siblings,
+            text=self.history.summarize(),
+            checks=checks,
+        )
 
 
 class _Slot(NamedTuple):

@@ -14,6 +14,7 @@ from faultlab.systems.raft.core import messages
 from faultlab.systems.raft.core.configuration import name_of
 from faultlab.systems.raft.core.quorum import majority
 from faultlab.systems.raft.core.raft import Raft
+from faultlab.systems.raft.node import proposals, waiting_reads
 from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL, RaftNode
 from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab.systems.raft.simulation.options import DiskOptions, Options
@@ -53,6 +54,12 @@ class RaftPlayground(Playground):
         _NOT_OVERWRITTEN: "No member replaces a committed entry in its own log.",
         "state machine safety": "All members apply the same entry at each index.",
     }
+    reasons: ClassVar = {
+        proposals.REPLACED: "its entry was overwritten",
+        proposals.OUTCOME_UNKNOWN: "not decided in time",
+        waiting_reads.LOST: "it no longer leads",
+        waiting_reads.NOT_CONFIRMED: "no majority confirms that it leads",
+    }
     adapter: RaftAdapter
     simulation: RaftSimulation
 
@@ -89,6 +96,10 @@ class RaftPlayground(Playground):
         """Each acknowledged write's command, and the term in which it was acknowledged."""
         self._always_connected: dict[str, set[str]] = {}
         """Maps each leader to the members whose link to it has worked ever since its election."""
+        self._log_terms: dict[str, list[int]] = {}
+        """The term of each entry in each member's log, when the outcomes were last updated."""
+        self._committed: set[tuple[int, int]] = set()
+        """The index and term of each entry that any member has committed."""
         self._supervisor = Supervisor(self.simulation, period_ns=_HEARTBEAT_TICKS * _TICK_MS * MS)
         self._supervisor.start()
         self._expire_election_timer(self.simulation.options.names[0])
@@ -264,6 +275,7 @@ class RaftPlayground(Playground):
     def update_outcomes(self) -> None:
         """Updates the outcomes, including rival log entries, erased writes and two leaders."""
         super().update_outcomes()
+        self._report_overwritten_entries()
         for name, connected in self._always_connected.items():
             connected -= {other for other in connected if self.links.is_cut(name, other)}
         latest = map(self.simulation.find_latest_process, self.simulation.machines)
@@ -276,6 +288,25 @@ class RaftPlayground(Playground):
         leader = self.simulation.find_leader()
         if leader is not None:
             self._update_leader_outcomes(leader.node.core)
+
+    def _report_overwritten_entries(self) -> None:
+        """Adds a note for each member that has replaced entries of its log with a leader's."""
+        for process in self.simulation.list_processes():
+            name = process.machine.name
+            core = process.node.core
+            before = self._log_terms.get(name, [])
+            self._log_terms[name] = [entry.term for entry in core.entries]
+            self._committed.update((entry.index, entry.term) for entry in core.entries[: core.commit])
+            for entry, term in zip(core.entries, before, strict=False):
+                if entry.term != term:
+                    state = "committed" if (entry.index, term) in self._committed else "uncommitted"
+                    rest = ", and drops all that followed it" if len(before) > entry.index else ""
+                    self.add_note(
+                        f"{name} overwrites its {state} entry {entry.index} of term {term} "
+                        f"with the leader's entry of term {entry.term}{rest}.",
+                        "warn",
+                    )
+                    break
 
     def _update_leader_outcomes(self, leader: Raft) -> None:
         """Records two leaders, a term ahead of the leader's, and an acknowledged write that it lacks."""

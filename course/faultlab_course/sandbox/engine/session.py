@@ -118,9 +118,9 @@ class Session:
     def forget_future(self) -> None:
         """Drops the actions, notes and checkpoints after the current position.
 
-        From then on, the actions are the student's own, and no longer a replayed solution.
+        The run stays a replay for as long as it keeps any part of a replayed solution.
         """
-        self._start = replace(self._start, replay=False)
+        self._start = replace(self._start, replay=self._start.replay and self.position > 0)
         self.tape = self.tape.copy_until(self.position)
         del self._notes[bisect_right(self._notes, self.position, key=_POSITION) :]
         self._checkpoints = {at: saved for at, saved in self._checkpoints.items() if at <= self.position}

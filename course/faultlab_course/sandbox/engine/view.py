@@ -98,6 +98,7 @@ def _build_task(challenge: Challenge, session: Session, start: Start) -> Task:
         lesson=challenge.lesson,
         goals=goals,
         solved=solved,
+        replayed=start.replay,
         safe=start.safe,
         safe_title=challenge.safe_title,
         compared_link=format_link(replace(start, safe=not start.safe, at=compared_at)),

@@ -144,3 +144,10 @@ def test_each_election_of_an_isolated_member_is_narrated_once() -> None:
 def test_its_texts_use_only_the_emphasis_that_the_page_knows(challenge: Challenge) -> None:
     for text in (challenge.text, challenge.hint, challenge.lesson):
         assert "*" not in text.replace("**", "")
+
+
+def test_a_run_is_a_replay_for_as_long_as_it_keeps_a_part_of_the_solution() -> None:
+    link = task(attempt("no-majority")).solution_link
+    assert task(commands.act(commands.step(link).link, "heal")).replayed
+    assert task(commands.forget(commands.step(link).link)).replayed
+    assert not task(commands.act(link, "heal")).replayed
