@@ -28,19 +28,24 @@ SANDBOX_CALLS: Final = {
     "sandbox.forget": f"{_COMMANDS}:forget",
     "sandbox.configure": f"{_COMMANDS}:configure",
 }
-CALLS: Final = SANDBOX_CALLS | {
+HARMLESS_CALLS: Final = SANDBOX_CALLS | {
     "lesson.contents": "faultlab_course.play:build_contents",
+    "lesson.search": "faultlab_course.topics:find_matches",
     "lesson.variants": "faultlab_course.lesson_calls:build_variants",
     "lesson.simulate": "faultlab_course.lesson_calls:simulate",
     "lesson.compare": "faultlab_course.lesson_calls:compare",
     "exercise.contents": "faultlab_course.exercises:list_exercises",
 }
-"""The function of each call. It is imported on first use, because imports take seconds in a browser."""
+"""The calls that anybody may make without a token, and the function of each.
+
+A call belongs here only if it changes nothing, reads no file but the course's own, runs no code that it is
+given, and has a limit on its work. A function is imported on first use, which takes seconds in a browser.
+"""
 CHECK_CALL: Final = "exercise.check"
 """The call that runs a student's code. Only a host on the student's own machine adds it to the list."""
 
 
-def answer(name: str, arguments: str, calls: Mapping[str, str] = CALLS) -> str:
+def answer(name: str, arguments: str, calls: Mapping[str, str] = HARMLESS_CALLS) -> str:
     """Makes a call, whose keyword arguments are a JSON object.
 
     Returns one line of JSON: an object with either `result`, or `error`, a sentence for the student.
@@ -53,7 +58,7 @@ def answer(name: str, arguments: str, calls: Mapping[str, str] = CALLS) -> str:
         return json.dumps({"error": f"The simulator failed with {type(error).__name__}: {error}"})
 
 
-def make_call(name: str, arguments: str, calls: Mapping[str, str] = CALLS) -> Any:
+def make_call(name: str, arguments: str, calls: Mapping[str, str] = HARMLESS_CALLS) -> Any:
     """Returns a call's result. Raises CourseError if the call is not in `calls`, or has wrong arguments."""
     if name not in calls:
         raise CourseError(f"there is no call {name[:60]!r}")
@@ -72,7 +77,7 @@ def _decode_arguments(function: Callable[..., Any], arguments: str) -> dict[str,
     """
     given = msgspec.json.decode(arguments, type=dict[str, Any])
     inspect.signature(function).bind(**given)
-    types = typing.get_type_hints(function) if given else {}
+    types = typing.get_type_hints(function, include_extras=True) if given else {}
     return {name: msgspec.convert(value, types[name]) for name, value in given.items()}
 
 

@@ -20,6 +20,12 @@ def list_lesson_names() -> list[str]:
     return sorted(path.stem for path in FOLDER.glob("*.toml"))
 
 
+def decode_all() -> list[Lesson]:
+    """Reads all lessons as `decode` does, and sorts them by their order within a chapter."""
+    lessons = [decode(FOLDER / f"{name}.toml") for name in list_lesson_names()]
+    return sorted(lessons, key=lambda lesson: lesson.order)
+
+
 @functools.cache
 def load(name: str) -> Lesson:
     """Reads the built-in lesson of this name, and caches it.

@@ -43,6 +43,20 @@ class Contents(_Document, frozen=True, kw_only=True):
     chapters: tuple[Section, ...]
 
 
+class Match(_Document, frozen=True, kw_only=True):
+    """A lesson or an exercise that a search has found."""
+
+    name: str
+    title: str
+
+
+class Matches(_Document, frozen=True, kw_only=True):
+    """What the course has on a topic, the best match first."""
+
+    lessons: tuple[Match, ...]
+    exercises: tuple[Match, ...]
+
+
 class Option(_Document, frozen=True, kw_only=True):
     """A value that a setting offers."""
 

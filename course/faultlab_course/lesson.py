@@ -191,6 +191,8 @@ class Lesson(_Table, frozen=True, kw_only=True):
     """The lesson's position within its chapter."""
     covers: Annotated[tuple[str, ...], Meta(min_length=1, max_length=12)]
     """Headings of `outline.toml`."""
+    terms: Annotated[tuple[Line, ...], Meta(max_length=12)] = ()
+    """Other names for what it teaches, which a search should find although its texts do not use them."""
     minutes: Annotated[int, Meta(ge=5, le=10)] = 6
     situation: Passages
     """The opening paragraphs. They can refer only to settings."""

@@ -1,12 +1,14 @@
 """The calls with which the browser's player takes a lesson. `calls` lists them. Each raises CourseError."""
 
 import itertools
-from typing import Any
+from typing import Annotated, Any
+
+from msgspec import Meta
 
 from faultlab_course import catalogue, play
 from faultlab_course.documents import SideBySide
 from faultlab_course.errors import CourseError
-from faultlab_course.run import Run, Value
+from faultlab_course.run import MAX_SEED, Run, Value
 
 
 def build_variants(name: str) -> list[dict[str, Any]]:
@@ -40,7 +42,9 @@ def build_variants(name: str) -> list[dict[str, Any]]:
     return variants
 
 
-def simulate(name: str, settings: dict[str, Value], seed: int) -> dict[str, Any]:
+def simulate(
+    name: str, settings: dict[str, Value], seed: Annotated[int, Meta(ge=0, le=MAX_SEED)]
+) -> dict[str, Any]:
     """Runs a lesson in the simulator, and returns the run and the lesson's outcome for it."""
     # The lesson's first question does not wait for this import.
     from faultlab_course.experiments import ExperimentError, run_experiment

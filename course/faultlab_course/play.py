@@ -37,8 +37,7 @@ _LIVE_HINT: Final = "Go to the last step, which shows what the lab measured."
 
 def build_contents() -> Contents:
     """Returns the table of contents, with the chapters in the guide's order."""
-    lessons = [catalogue.decode(catalogue.FOLDER / f"{name}.toml") for name in catalogue.list_lesson_names()]
-    lessons.sort(key=lambda lesson: lesson.order)
+    lessons = catalogue.decode_all()
     chapters: list[Section] = []
     for chapter in load_outline().chapters:
         entries = tuple(_build_entry(lesson) for lesson in lessons if lesson.chapter == chapter.name)
@@ -252,9 +251,9 @@ def _build_prediction_reply(
         )
         paragraphs = [f"{expected} {_NO_ANSWER_FITS}", " ".join(reader.render_paragraphs(measured))]
     else:
-        agreement = ["You were right."] if answer is right else []
+        verdict = "You were right." if answer is right else "That prediction was wrong."
         paragraphs = [
-            " ".join([expected, *agreement, *reader.render_paragraphs(lesson.explanation.result)]),
+            " ".join([expected, verdict, *reader.render_paragraphs(lesson.explanation.result)]),
             *(
                 reader.render_paragraphs(answer.if_right)
                 if answer is right

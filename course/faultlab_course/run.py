@@ -1,6 +1,6 @@
 """A run as a lesson needs it, whether it was simulated, recorded or has just ended on real processes."""
 
-from typing import Literal
+from typing import Final, Literal
 
 import msgspec
 
@@ -9,6 +9,7 @@ from faultlab_course.mechanism import Tone as Tone
 
 Value = bool | int | float | str
 """The value of a fact or a setting."""
+MAX_SEED: Final = 2**32 - 1
 
 
 class Member(RunDocument, frozen=True, kw_only=True):

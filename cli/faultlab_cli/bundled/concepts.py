@@ -4,18 +4,14 @@ In docs/concepts.md, each list item or paragraph has its terms in bold and its s
 """
 
 import re
-from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from faultlab.terms import normalize_term
 from faultlab_operator.manual.pages import find_manual_folder
 
 PAGE: Final = "concepts.md"
-_OPTIONAL_ENDINGS: Final = frozenset(
-    {"theorem", "pattern", "protocol", "failure", "delivery", "impossibility"}
-)
-"""People leave these last words out, or add them: `CAP`, `saga pattern`."""
 
 
 @dataclass(frozen=True)
@@ -53,24 +49,3 @@ def read_concepts() -> list[Concept]:
                     Concept(title, tuple(terms), tuple(scenarios), re.sub(r"\*\*|`", "", without_links))
                 )
     return parsed_concepts
-
-
-def split_words(text: str) -> list[str]:
-    """Returns the words of the text in lower case and in the singular, without any punctuation."""
-    words = re.findall(r"[^\W_]+", text.lower())
-    return [_singularize(word) for word in words]
-
-
-def normalize_term(phrase: str) -> Sequence[str]:
-    """Returns a key that is equal for all spellings of a term, as for `Exactly once` and `exactly-once
-    delivery`.
-    """
-    words = split_words(phrase)
-    return words[:-1] if len(words) > 1 and words[-1] in _OPTIONAL_ENDINGS else words
-
-
-def _singularize(word: str) -> str:
-    """Strips a plural's -s, or turns -ies into -y, in a word of more than three letters."""
-    if len(word) <= 3:
-        return word
-    return word[:-3] + "y" if word.endswith("ies") else word.removesuffix("s")

@@ -8,14 +8,9 @@ from typing import Annotated, Any
 import typer
 from typer.core import TyperGroup
 
+from faultlab.terms import normalize_term, split_words
 from faultlab_cli.bundled.chapters import CHAPTERS, OTHER, find_chapter
-from faultlab_cli.bundled.concepts import (
-    Concept,
-    get_concepts_page_path,
-    normalize_term,
-    read_concepts,
-    split_words,
-)
+from faultlab_cli.bundled.concepts import Concept, get_concepts_page_path, read_concepts
 from faultlab_cli.bundled.library import FAULTS, SCENARIOS, ManifestLibrary
 from faultlab_cli.commands import completion
 from faultlab_cli.commands.lazy import TYPER_SETTINGS

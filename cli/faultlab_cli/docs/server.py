@@ -1,12 +1,12 @@
 """A web server on loopback, for the manual and for the course."""
 
 import asyncio
-import contextlib
 import os
 import socket
 from pathlib import Path
 from typing import Final
 
+import typer
 from aiohttp import web
 
 from faultlab_cli.errors import CliError
@@ -15,7 +15,7 @@ from faultlab_operator.http.manual import Manual
 
 LOOPBACK: Final = "127.0.0.1"
 PREFERRED_PORT: Final = 8087
-"""A browser keeps a student's progress for each port separately, so this one is taken if it is free."""
+"""Taken if it is free, so that a copied link still opens after a restart."""
 _SHUTDOWN_TIMEOUT_S: Final = 0.1
 """How long Ctrl-C waits for a call that is still running."""
 
@@ -29,10 +29,12 @@ def build_manual_application(site: Path | None) -> web.Application:
 
 
 def listen(port: int, *, serves_course: bool = True) -> socket.socket:
-    """Returns a socket that listens on loopback. Raises CliError."""
+    """Returns a socket that listens on loopback. Says so if the preferred port is taken. Raises CliError."""
     if not port and serves_course:
-        with contextlib.suppress(OSError):
+        try:
             return socket.create_server((LOOPBACK, PREFERRED_PORT))
+        except OSError:
+            typer.echo(f"Port {PREFERRED_PORT} is in use, so this server takes another port.", err=True)
     try:
         return socket.create_server((LOOPBACK, port))
     except OSError as error:

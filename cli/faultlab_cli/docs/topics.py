@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from faultlab.terms import normalize_term, split_words
 from faultlab_cli.bundled.concepts import PAGE as CONCEPTS
-from faultlab_cli.bundled.concepts import normalize_term, split_words
 from faultlab_operator.manual.pages import EXPLICIT_ANCHOR, INDEX, Mark, Page, is_for_contributors
 
 MAX_TOPIC_LENGTH: Final = 200

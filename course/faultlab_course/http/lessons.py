@@ -2,7 +2,8 @@
 
 A lesson's settings are the parameter `set=NAME=VALUE`, repeated.
 
-- `GET v1/course`: the `Contents`. `GET v1/course/NAME`: the lesson's `Opening`.
+- `GET v1/course`: the `Contents`, or with `?topic=WORDS` the `Matches`.
+- `GET v1/course/NAME`: the lesson's `Opening`.
 - `GET v1/course/NAME/run[?seed=N]`: `Played`, with a simulated or recorded run.
 - `POST v1/course/NAME/live`: starts the lesson's scenario, and returns `Started`.
 - `GET v1/course/NAME/live/UID`: `Progress` (202) until that run is judged, and then `Played`.
@@ -15,6 +16,7 @@ import re
 import time
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Final
 
@@ -22,12 +24,12 @@ import msgspec
 from aiohttp import web
 
 from faultlab.contract.run_files import VERDICT_FILE
-from faultlab_course import catalogue, play, recordings
+from faultlab_course import catalogue, play, recordings, topics
 from faultlab_course.documents import LessonOutcome
 from faultlab_course.errors import CourseError
 from faultlab_course.lesson import Lesson
 from faultlab_course.real_runs.scenarios import adapt_to_lesson, build_lesson_manifest, is_run_of
-from faultlab_course.run import Run, Value, format_setting_value
+from faultlab_course.run import MAX_SEED, Run, Value, format_setting_value
 from faultlab_operator.common.times import NS_PER_MS, parse_wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.core.keys import get_object_key
@@ -40,12 +42,13 @@ from faultlab_operator.runs.reading import read_record
 from faultlab_operator.runs.store import RunStore, StoredRun
 from faultlab_operator.services import Services
 
-MAX_SEED: Final = 2**32 - 1
 MAX_PAIR_BYTES: Final = 64 * 1024
 _MAX_CACHED_RUNS: Final = 32
 """The size of both caches: of started runs, and of runs that a child process has built."""
 MAX_WAITING: Final = 16
 """The limit on requests that wait for a child process or use it. Further ones are refused."""
+_THREAD: Final = ThreadPoolExecutor(1, "course")
+"""Does the work that anybody may ask for, so that visitors cannot occupy the operator's own threads."""
 
 _Handler = Callable[[web.Request], Awaitable[web.Response]]
 
@@ -112,13 +115,16 @@ class CourseHandlers:
             web.post("/v1/course/{name}/comparison", _with_plain_errors(self.compare_runs)),
         ]
 
-    async def get_contents(self, _request: web.Request) -> web.Response:
-        """Serves the course's table of contents."""
-        return _make_json_response(await asyncio.to_thread(self._contents))
+    async def get_contents(self, request: web.Request) -> web.Response:
+        """Serves the course's table of contents, or what it has on the query's topic."""
+        if "topic" in request.query:
+            return _make_json_response(await _run_in_thread(topics.find_matches, request.query["topic"]))
+        return _make_json_response(await _run_in_thread(self._contents))
 
     async def get_opening(self, request: web.Request) -> web.Response:
         """Serves what a lesson shows before any run, for the requested settings."""
-        return _make_json_response(play.build_opening(*await _parse_lesson_request(request)))
+        lesson, settings = await _parse_lesson_request(request)
+        return _make_json_response(await _run_in_thread(play.build_opening, lesson, settings))
 
     async def get_run(self, request: web.Request) -> web.Response:
         """Serves a lesson's recorded run, or simulates one with the query's seed, along with its outcome."""
@@ -127,7 +133,7 @@ class CourseHandlers:
         if not re.fullmatch(r"[0-9]{1,10}", seed) or int(seed) > MAX_SEED:
             raise web.HTTPBadRequest(text=f"the seed is a number from 0 to {MAX_SEED}\n")
         if lesson.simulated is None:
-            run = await asyncio.to_thread(recordings.load, lesson, settings)
+            run = await _run_in_thread(recordings.load, lesson, settings)
         else:
             pairs = [f"{name}={format_setting_value(value)}" for name, value in settings.items()]
             run = await self._build_in_child("faultlab_course.experiments", lesson.name, seed, *pairs)
@@ -235,15 +241,21 @@ class CourseHandlers:
         return folder
 
 
+async def _run_in_thread[*Arguments, Result](
+    function: Callable[[*Arguments], Result], *arguments: *Arguments
+) -> Result:
+    return await asyncio.get_running_loop().run_in_executor(_THREAD, function, *arguments)
+
+
 async def _parse_lesson_request(request: web.Request) -> tuple[Lesson, dict[str, Value]]:
     """Returns the lesson in the request's path, and its settings resolved from the `set=NAME=VALUE` query.
 
     Raises HTTPNotFound for an unknown lesson, and HTTPBadRequest or CourseError for a bad setting.
     """
     name = request.match_info["name"]
-    if name not in await asyncio.to_thread(catalogue.list_lesson_names):
+    if name not in await _run_in_thread(catalogue.list_lesson_names):
         raise web.HTTPNotFound(text=f"there is no lesson {name[:60]!r}: GET v1/course lists them\n")
-    lesson = await asyncio.to_thread(catalogue.load, name)
+    lesson = await _run_in_thread(catalogue.load, name)
     given: dict[str, str] = {}
     for pair in request.query.getall("set", ()):
         setting, equals, value = pair.partition("=")

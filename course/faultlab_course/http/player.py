@@ -1,7 +1,7 @@
 """Serves the course's player under `/learn/`, and passes its calls to the engine.
 
 The operator serves it with the sandbox's calls only. `faultlab sandbox` and `faultlab learn --web` add the
-lessons and the exercises.
+lessons, the exercises and the student's progress.
 
 - `GET /learn/FILE`: a file that `make page` has built.
 - `POST /learn/calls/NAME` with a JSON object of arguments: the answer of `faultlab_course.calls`.
@@ -14,6 +14,7 @@ from typing import Final, Literal
 
 from aiohttp import web
 
+from faultlab_course.calls import SANDBOX_CALLS
 from faultlab_course.http.engine import EngineError, EngineProcess
 from faultlab_operator.http.guard import DENY_ALL_POLICY
 
@@ -24,6 +25,8 @@ POLICY: Final = (
 )
 MAX_CALL_BYTES: Final = 2**20
 """The limit on a call's arguments. The largest are the two runs of a comparison."""
+MAX_SANDBOX_CALL_BYTES: Final = 2**16
+"""Enough for the longest link. The operator holds no more than this for a visitor's call."""
 
 Call = Callable[[str], Awaitable[bytes]]
 """Takes a call's arguments and returns its answer, both as JSON. Raises EngineError."""
@@ -57,7 +60,8 @@ class Player:
         name = request.match_info["name"]
         if name not in self._calls:
             raise web.HTTPNotFound(text=f"this server does not offer the call {name[:60]!r}\n")
-        body = await request.clone(client_max_size=MAX_CALL_BYTES).read()
+        limit = MAX_SANDBOX_CALL_BYTES if name in SANDBOX_CALLS else MAX_CALL_BYTES
+        body = await request.clone(client_max_size=limit).read()
         try:
             answer = await self._calls[name](body.decode(errors="replace"))
         except EngineError as error:

@@ -6,7 +6,8 @@ import msgspec
 import pytest
 
 from faultlab.contract.shop import SERVICES
-from faultlab_course import catalogue
+from faultlab_course import catalogue, play
+from faultlab_course.lesson_calls import simulate
 from faultlab_course.mechanism import Cycle, Quorums, Schedule, SharedLog
 from faultlab_course.run import Run
 
@@ -168,3 +169,30 @@ def test_a_member_is_down_in_the_recorded_step_that_kills_it() -> None:
                     states[path.stem, step.at_ms] = member.state
     assert states
     assert [place for place, state in states.items() if state != "down"] == []
+
+
+def test_the_sandbox_says_that_an_uncommitted_entry_was_overwritten() -> None:
+    view = played(
+        "raft", "isolate node-0, write node-0, wait 1500, heal, wait 300", members=3, pre_vote=False
+    )
+    (note,) = [note.text for note in view.notes if "overwrites" in note.text]
+    assert_mentions(note, "node-0", "uncommitted entry 2 of term 1")
+    assert_mentions(view.requests[0].answer, "overwritten", absent="leader")
+
+
+def test_the_verdict_on_a_read_of_two_values_says_that_the_model_allows_siblings() -> None:
+    actions = "write node-0, write node-1, wait 200, read node-2, wait 200"
+    view = played("quorum", actions, versions="vectorClocks")
+    assert (view.requests[-1].answer, view.verdict.result) == ("1 and 2", "valid")
+    assert view.verdict.allows_siblings
+    assert_mentions(view.verdict.text, "allows siblings")
+    assert "siblings" not in played("quorum", actions).verdict.text
+
+
+@pytest.mark.parametrize("quorums", ["w2r2", "w1r1", "w2r1", "w1r3", "w3r1"])
+def test_the_quorum_lesson_explains_a_read_of_a_write_that_failed(quorums: str) -> None:
+    run = simulate("quorums", {"quorums": quorums}, 1)["run"]
+    for reply in play.build_outcome(catalogue.load("quorums"), run).predictions:
+        text = " ".join(reply.paragraphs)
+        assert ("not undone" in text) == (run.facts["failed_writes_read"] != 0)
+        assert ("prediction was wrong" in text) != reply.right

@@ -2,7 +2,7 @@
 
 from faultlab_course import calls
 
-CALLS = calls.CALLS | {calls.CHECK_CALL: "faultlab_course.exercises.checking:check"}
+CALLS = calls.HARMLESS_CALLS | {calls.CHECK_CALL: "faultlab_course.exercises.checking:check"}
 """The browser isolates a student's code, so here it runs in the engine's own process."""
 
 

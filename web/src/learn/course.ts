@@ -6,7 +6,9 @@ import { LessonView } from "./lesson.ts";
 import { LAB_SANDBOX_PAGE, makeExerciseLink, parseRoute } from "./link.ts";
 import type { Route } from "./link.ts";
 import { drawList, findNextLesson, listLessons } from "./list.ts";
+import { progress } from "./progress.ts";
 import type { Source } from "./source.ts";
+import { drawProblem } from "./widgets.ts";
 
 interface Page {
   title: string;
@@ -26,11 +28,13 @@ export class Course {
   async show(): Promise<void> {
     this.#navigation.abort();
     const { signal } = (this.#navigation = new AbortController());
+    await progress.sync();
+    if (signal.aborted) return;
     let page: Page;
     try {
       page = await this.#loadPage(parseRoute(location.hash), signal);
     } catch (error) {
-      page = { title: "This link cannot be opened", body: [el("p", { class: "problem", role: "alert" }, (error as Error).message)] };
+      page = { title: "This link cannot be opened", body: [drawProblem((error as Error).message)] };
     }
     if (signal.aborted) return;
     const isFirstPage = !this.root.childElementCount;
@@ -67,7 +71,7 @@ export class Course {
 
   async #loadExercise(name: string): Promise<Page> {
     const exercises = await this.source.loadExercises?.();
-    if (!exercises) throw new Error("Exercises run your code, so they run on your own machine. “faultlab learn --web” opens them.");
+    if (!exercises) throw new Error("Exercises run your code, so they run on your own machine. `faultlab learn --web` opens them.");
     const index = exercises.list.findIndex((exercise) => exercise.name === name);
     const [exercise, next] = [exercises.list[index], exercises.list[index + 1]];
     if (!exercise) throw new Error(`There is no exercise “${name}”.`);

@@ -60,6 +60,9 @@ export interface Contents {
   chapters: { name: string; title: string; lessons: Entry[] }[];
 }
 
+/** What the course has on a topic, the best match first. */
+export type Matches = Record<"lessons" | "exercises", { name: string; title: string }[]>;
+
 export interface Control {
   name: string;
   title: string;

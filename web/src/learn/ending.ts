@@ -6,8 +6,9 @@ import { formatKubectlRun } from "../ui/world.ts";
 import type { Suggestion } from "./documents.ts";
 import { LAB_SANDBOX_PAGE, makeExerciseLink } from "./link.ts";
 import type { Source } from "./source.ts";
+import { drawInline } from "./widgets.ts";
 
-/** Draws a link that opens a new tab, because going back would restart the lesson, and the student still needs its task. */
+/** Draws a link that opens a new tab, because the student still needs the lesson's task. */
 const drawNewTabLink = (href: string, text: string): HTMLElement => el("a", { href, target: "_blank", rel: "noopener noreferrer" }, text);
 
 /** Draws what the student can open: a link, or the answer to a task. */
@@ -16,7 +17,7 @@ function drawOpener({ kind, target, answer }: Suggestion, source: Source): HTMLE
   const site = source.loadExercises ? "" : `${source.manual}learn/index.html`;
   switch (kind) {
     case "task":
-      return el("details", {}, el("summary", {}, "Show the answer"), el("p", {}, answer));
+      return el("details", {}, el("summary", {}, "Show the answer"), el("p", {}, ...drawInline(answer)));
     case "exercise":
       return drawNewTabLink(site + makeExerciseLink(target), "Open the exercise");
     case "sandbox":
@@ -34,7 +35,7 @@ export function drawEnding(suggestions: Suggestion[], source: Source): HTMLEleme
     const needsCommand = suggestion.kind === "scenario" || (suggestion.kind === "exercise" && !source.loadExercises);
     const withKubectl = suggestion.kind === "scenario" ? formatKubectlRun(suggestion.target) : undefined;
     return el("li", suggestion.kind === "task" ? { class: "to-work-out" } : {},
-      el("h4", {}, suggestion.heading), el("p", {}, suggestion.text),
+      el("h4", {}, suggestion.heading), el("p", {}, ...drawInline(suggestion.text)),
       needsCommand && drawLabCommand(suggestion.command, withKubectl), drawOpener(suggestion, source));
   };
   return suggestions.length > 0 && el("div", { class: "ending" }, el("h3", {}, "Where to go from here"), el("ul", {}, ...suggestions.map(draw)));

@@ -72,7 +72,7 @@ class ExerciseView {
       el("section", { class: "card" },
         el("h2", {}, "Your code"),
         this.#editor.root,
-        el("p", { class: "hint", id: "exercise-keys" }, "Ctrl+S or Ctrl+Enter runs it (⌘ on a Mac). Enter indents, and Tab leaves the editor. This browser keeps your code."),
+        el("p", { class: "hint", id: "exercise-keys" }, "Ctrl+S or Ctrl+Enter runs it (⌘ on a Mac). Enter indents, and Tab leaves the editor. Your code is kept with your progress."),
         el("div", { class: "buttons" }, this.#run, this.#stop, this.#hint, reset),
         drawPythonStatus(host.python),
         this.#hints, this.#verdict, this.#evidence),
@@ -93,7 +93,7 @@ class ExerciseView {
     } catch (error) {
       if (!(error instanceof PythonError)) throw error;
       const advice = error.kind === "stuck" ? " Does your code sleep, or compute something huge?" : "";
-      this.#showOutcome("error", el("p", {}, error.message + advice));
+      this.#showOutcome("error", el("p", {}, ...drawInline(error.message + advice)));
     } finally {
       this.#setRunning(false);
     }

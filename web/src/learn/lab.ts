@@ -1,12 +1,12 @@
 /** The course on the lab's page, where a lesson runs on real processes. The page loads this on demand. */
 
 import { followStream } from "../model/feed.ts";
-import { addSessionKey } from "../model/session.ts";
+import { addSessionKey, fetchRefusal } from "../model/session.ts";
 import { el, setText } from "../ui/dom.ts";
 import { setWorld } from "../ui/world.ts";
 import { MAX_ANIMATED_AGE_MS, View } from "../views/view.ts";
 import { Course } from "./course.ts";
-import type { Contents, Opening, Played, Run, SideBySide } from "./documents.ts";
+import type { Contents, Matches, Opening, Played, Run, SideBySide } from "./documents.ts";
 import { LAB_SANDBOX_PAGE, SANDBOX_LINK, toLinkSettings } from "./link.ts";
 import type { LinkSettings } from "./link.ts";
 import { fetchOrThrow, fetchJson } from "./source.ts";
@@ -34,6 +34,12 @@ class LabSource implements Source {
   #contents: Contents | undefined;
   #view: View | undefined;
 
+  constructor(private readonly hasToken: boolean) {}
+
+  search(topic: string): Promise<Matches> {
+    return fetchJson(`v1/course?${new URLSearchParams({ topic })}`);
+  }
+
   async loadContents(): Promise<Contents> {
     return (this.#contents ??= await fetchJson<Contents>("v1/course"));
   }
@@ -43,9 +49,10 @@ class LabSource implements Source {
   }
 
   listRunners({ source, command }: Opening): Runner[] {
-    const live: Runner = { title: "Run it on real processes (about a minute)", run: (request) => this.#runLive(request) };
+    const live: Runner = { title: `Run it on real processes (${this.hasToken ? "about a minute" : "needs the lab's token"})`, isLive: true, run: (request) => this.#runLive(request) };
     const quick: Runner = { title: source === "simulated" ? "Run it in the simulator" : "Replay a recording", run: (request) => this.#runQuick(request) };
-    return command ? [live, quick] : [quick];
+    if (!command) return [quick];
+    return this.hasToken ? [live, quick] : [quick, live];
   }
 
   compare({ name }: Opening, run: Run, other: Run): Promise<SideBySide> {
@@ -101,7 +108,7 @@ export async function showCourse(): Promise<void> {
   // If the lab does not respond, the course reports that when it fetches its contents.
   const { world = "" } = await fetchJson<{ world?: string }>("v1/lab").catch(() => ({ world: "" }));
   setWorld(world);
-  const course = new Course(new LabSource());
+  const course = new Course(new LabSource(!(await fetchRefusal(addSessionKey("login")))));
   document.body.append(el("header", { class: "top" }, el("a", { class: "brand", href: "./" }, "Faultlab"),
     el("nav", {}, el("a", { href: "#" }, "Lessons"), el("a", { href: LAB_SANDBOX_PAGE + SANDBOX_LINK }, "Sandbox"), el("a", { href: "./" }, "Back to live"), el("a", { href: "manual/", target: "_blank" }, "Manual"))), course.root);
   void course.show();

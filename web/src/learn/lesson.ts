@@ -5,9 +5,10 @@ import { el, setAttribute } from "../ui/dom.ts";
 import type { Control, Entry, Opening, Played, Reply, Run, Settings, SideBySide } from "./documents.ts";
 import { drawEnding } from "./ending.ts";
 import { makeLessonLink, MAX_SEED, toLinkSettings } from "./link.ts";
-import { drawInline } from "./widgets.ts";
+import { drawInline, drawProblem } from "./widgets.ts";
 import { Picture } from "./picture.ts";
 import { progress } from "./progress.ts";
+import type { Place } from "./progress.ts";
 import { RunView } from "./run-view.ts";
 import type { Runner, Source } from "./source.ts";
 
@@ -45,6 +46,12 @@ function drawAnswers(question: string, texts: string[], onAnswer: (index: number
   return el("fieldset", { class: "answers" }, el("legend", {}, ...drawInline(question)), ...buttons);
 }
 
+/** Marks the right answer, and the chosen one if it is wrong. If the run fits no answer, none is marked. */
+function markAnswers(buttons: HTMLElement[], replies: Reply[], chosen: number): void {
+  buttons.forEach((button, index) => button.classList.toggle("right", !!replies[index]?.right));
+  buttons[chosen]?.classList.toggle("wrong", !replies[chosen]?.right && replies.some(({ right }) => right));
+}
+
 function describeOrigin({ origin: describeOrigin, seed, steps, programs = {} }: Run): string {
   const servers = [...new Set(Object.values(programs))].join(", ");
   if (describeOrigin === "simulated" && !steps.at(-1)?.atMs) return "This run has just been computed from a model, in which nothing is random.";
@@ -64,28 +71,70 @@ export class LessonView {
   readonly root = el("div", { class: "lesson" });
   readonly #steps = el("div", { class: "steps" });
   readonly #runners: Runner[];
-  #prediction = 0;
+  readonly #again = el("button", { type: "button", class: "again", hidden: true, click: () => this.#restart(location.hash) }, "Start this lesson again");
+  #place: Place;
+  /** Resolves when the run that the student has asked for last is on the page. */
+  #shown: Promise<void> = Promise.resolve();
 
   constructor(
     private readonly source: Source, private readonly opening: Opening, private readonly seed: number,
     private readonly next: Entry | undefined, private readonly firstPath: string[], private readonly signal: AbortSignal,
   ) {
     this.#runners = source.listRunners(opening);
-    this.root.append(this.#steps, this.#drawSettings());
+    const link = makeLessonLink(opening.name, toLinkSettings(opening.controls, opening.settings), opening.source === "simulated" ? seed : undefined);
+    const saved = progress.getPlace(opening.name);
+    this.#place = saved?.link === link ? saved : { link, step: 1, prediction: 0 };
+    // Another live run may end differently, so only the prediction still applies.
+    if (this.#place.isLive) this.#place = { link, step: 3, prediction: this.#place.prediction };
+    this.root.append(this.#steps, this.#again, this.#drawSettings());
     const picture = new Picture([{ atMs: 0, text: "", members: opening.members, cut: opening.cut }]);
     this.#addStep(1, el("div", { class: "situation" }, el("div", { class: "text" }, ...drawParagraphs(opening.situation)), picture.root));
 
     const running = el("div");
-    const run = this.#obtainRun(running, opening.settings, this.#runners);
+    const run = this.#obtainRun(running, opening.settings, this.#runners.filter(({ isLive }) => !isLive || this.#place.frame === undefined));
     this.#addStep(2, drawAnswers(opening.question, opening.answers, (index) => {
-      this.#prediction = index;
+      this.#keep({ prediction: index });
+      this.#again.hidden = false;
       const section = this.#addStep(3, running);
       scrollToStep(section);
-      void run.then(([played, runner]) => this.#showRun(section, played, runner));
+      this.#shown = run.then(([played, runner]) => this.#showRun(section, played, runner));
     }), drawHint("Choose what you expect. Nothing is scored: a wrong guess teaches as much as a right one."));
+    // A run can be drawn only once this view is on the page.
+    if (this.#place.step > 2) setTimeout(() => void this.#resume(this.#place));
+  }
+
+  /** Repeats the student's choices up to their place. The same settings and seed give the same run. */
+  async #resume({ step, prediction, observation, comparison }: Place): Promise<void> {
+    const presses: [selector: string, index: number | undefined][] = [
+      ["[data-step='2'] .answers button", prediction],
+      ["[data-step='4'] .answers button", observation],
+      ["[data-step='4'] .onward", step >= 5 ? 0 : undefined],
+      ["[data-step='5'] .onward", step >= 6 ? 0 : undefined],
+      ["[data-step='6'] > .buttons button", comparison],
+      ["[data-step='6'] .onward", step >= 7 ? 0 : undefined],
+    ];
+    for (const [selector, index] of presses) {
+      if (index === undefined || this.signal.aborted) return;
+      this.#steps.querySelectorAll<HTMLElement>(selector)[index]?.click();
+      await this.#shown;
+      if (!this.signal.aborted) scrollToStep(this.#steps.lastElementChild as HTMLElement);
+    }
+  }
+
+  #keep(change: Partial<Place>): void {
+    this.#place = { ...this.#place, ...change };
+    // A run that arrives late must not bring back a place that the student has given up.
+    if (!this.signal.aborted) progress.savePlace(this.opening.name, this.#place);
+  }
+
+  #restart(link: string): void {
+    progress.savePlace(this.opening.name, undefined);
+    if (link === location.hash) dispatchEvent(new HashChangeEvent("hashchange"));
+    else location.hash = link;
   }
 
   #addStep(number: number, ...children: Child[]): HTMLElement {
+    if (number > 2) this.#keep({ step: Math.max(number, this.#place.step) });
     const heading = el("h2", { tabindex: -1 }, el("span", { class: "number" }, `${number}/${STEPS.length}`), " ", STEPS[number - 1]);
     return this.#steps.appendChild(el("section", { class: "card", "data-step": number }, heading, ...children));
   }
@@ -105,7 +154,7 @@ export class LessonView {
           container.replaceChildren();
           resolve([played, runner]);
         } catch (error) {
-          container.replaceChildren(el("p", { class: "problem", role: "alert" }, (error as Error).message), drawButtons(this.#runners));
+          container.replaceChildren(drawProblem((error as Error).message), drawButtons(this.#runners));
         }
       };
       if (runners.length === 1) void start(runners[0] as Runner);
@@ -116,7 +165,11 @@ export class LessonView {
   #showRun(section: HTMLElement, played: Played, runner: Runner): void {
     let observationStep: HTMLElement | undefined;
     const getObservationStep = (): HTMLElement => (observationStep ??= this.#askObservation(played, runner));
-    const view = new RunView(played.run, { name: "The run", onLastStep: getObservationStep, onContinue: () => scrollToStep(getObservationStep()) });
+    const view = new RunView(played.run, {
+      name: "The run", at: this.#place.frame, onStep: (frame) => this.#keep({ frame, isLive: runner.isLive }),
+      onLastStep: getObservationStep, onContinue: () => scrollToStep(getObservationStep()),
+    });
+    if (this.#place.step > 3) getObservationStep();
     const recorded = played.run.origin === "recorded" && this.opening.command;
     section.append(view.root, drawHint(describeOrigin(played.run) + (recorded ? " With the lab installed, this command runs it live:" : "")));
     if (recorded) section.append(drawLabCommand(recorded));
@@ -132,8 +185,8 @@ export class LessonView {
     const reply = el("div", { role: "status" });
     const section = this.#addStep(4, drawAnswers(question, observations.map(({ text }) => text), (index, buttons) => {
       const { right, paragraphs: texts } = observations[index] as Reply;
-      buttons.forEach((button, position) => button.classList.toggle("right", observations[position]?.right));
-      buttons[index]?.classList.toggle("wrong", !right);
+      this.#keep({ observation: index });
+      markAnswers(buttons, observations, index);
       reply.append(el("div", { class: right ? "reply right" : "reply" }, ...drawParagraphs(texts)));
       const button = section.appendChild(drawContinueButton("Explain it", () => this.#explain(played, runner)));
       button.scrollIntoView({ block: "nearest" });
@@ -143,9 +196,10 @@ export class LessonView {
 
   #explain(played: Played, runner: Runner): void {
     const { predictions } = played.outcome;
-    const chosen = predictions[this.#prediction] as Reply;
+    const chosen = predictions[this.#place.prediction] as Reply;
+    markAnswers([...this.#steps.querySelectorAll<HTMLElement>("[data-step='2'] .answers button")], predictions, this.#place.prediction);
     const right = !chosen.right && predictions.find((prediction) => prediction.right);
-    scrollToStep(this.#addStep(5, el("div", { class: "text explanation" }, ...drawParagraphs(chosen.paragraphs)),
+    scrollToStep(this.#addStep(5, el("div", { class: `text explanation${chosen.right ? " right" : ""}${right ? " wrong" : ""}` }, ...drawParagraphs(chosen.paragraphs)),
       right && el("p", { class: "text reply right" }, "The answer that fits this run: ", ...drawInline(right.text)),
       drawContinueButton("Change one thing", () => this.#offerChange(played, runner))));
   }
@@ -158,6 +212,7 @@ export class LessonView {
     const compare = async (value: Settings[string], button: HTMLElement): Promise<void> => {
       if (button.getAttribute("aria-pressed") === "true") return;
       for (const other of buttons) setAttribute(other, "aria-pressed", String(other === button));
+      this.#keep({ comparison: buttons.indexOf(button) });
       // The result of an earlier choice may still arrive. It then goes into a container that is no longer shown.
       const running = el("div");
       const container = el("div", {}, running);
@@ -167,13 +222,13 @@ export class LessonView {
         container.append(...this.#drawSideBySide(await this.source.compare(this.opening, played.run, other.run), played.run, other.run));
       } catch (error) {
         setAttribute(button, "aria-pressed", "false");
-        container.append(el("p", { class: "problem", role: "alert" }, (error as Error).message));
+        container.append(drawProblem((error as Error).message));
       }
       finish ??= section.appendChild(drawContinueButton("How to say it in an interview", () => this.#finish(played)));
     };
     const buttons = options.filter(({ value }) => value !== settings[name]).map(({ value, label }) => {
       const button: HTMLElement = el("button", {
-        type: "button", class: value === otherSettings[name] && "primary", click: () => void compare(value, button),
+        type: "button", class: value === otherSettings[name] && "primary", click: () => (this.#shown = compare(value, button)),
       }, `Run with: ${label}`);
       return button;
     });
@@ -224,9 +279,7 @@ export class LessonView {
     showLink();
     const restart = (event: Event): void => {
       event.preventDefault();
-      const link = getChosenLink();
-      if (link === location.hash) dispatchEvent(new HashChangeEvent("hashchange"));
-      else location.hash = link;
+      this.#restart(getChosenLink());
     };
     return el("details", { class: "card settings" }, el("summary", {}, "Other settings, a link to hand out, and real processes"),
       el("form", { submit: restart, input: showLink },

@@ -6,7 +6,7 @@ import { Sandbox } from "../sandbox/sandbox.ts";
 import { drawCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";
 import { Course } from "./course.ts";
-import type { Contents, Opening, Played, Run, Settings, SideBySide } from "./documents.ts";
+import type { Contents, Matches, Opening, Played, Run, Settings, SideBySide } from "./documents.ts";
 import { PythonError } from "./engine.ts";
 import type { Engine } from "./engine.ts";
 import { showExercise } from "./exercise.ts";
@@ -39,6 +39,21 @@ class EngineSource implements Source {
   readonly #variants = new Map<string, Variant[]>();
   #contents: Contents | undefined;
   #systems: SystemEntry[] | undefined;
+
+  constructor() {
+    // Only this server is the student's own. An operator or a site serves many students, so there the browser alone keeps their progress.
+    if (host !== "local") return;
+    // Not the same engine, because stopping an exercise ends all of that engine's calls.
+    const server = new ServerEngine();
+    progress.connect(async (request) => {
+      if (!server.hasToken) throw new Error("To share it with your terminal, open the link that `faultlab learn --web` or `faultlab sandbox` printed.");
+      return server.call("progress.sync", request);
+    });
+  }
+
+  search(topic: string): Promise<Matches> {
+    return this.#python.call("lesson.search", { topic });
+  }
 
   async loadContents(): Promise<Contents> {
     this.#contents ??= await this.#python.call<Contents>("lesson.contents", {});
@@ -93,7 +108,7 @@ class EngineSource implements Source {
       return await this.#python.call("lesson.simulate", { name, settings, seed });
     } catch (error) {
       if (!(error instanceof PythonError && error.kind === "unavailable")) throw error;
-      throw new Error(`${error.message} Lessons on real servers work without it. With the lab installed, “faultlab learn ${name}” has this one.`);
+      throw new Error(`${error.message} Lessons on real servers work without it. With the lab installed, \`faultlab learn ${name}\` has this one.`);
     }
   }
 }

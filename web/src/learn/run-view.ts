@@ -14,7 +14,10 @@ const LETTER_MS = 35;
 export interface RunOptions {
   /** Distinguishes the run from another on the page. */
   name: string;
-  at?: "end";
+  /** The index of the step to begin with. */
+  at?: number | "end";
+  /** Called whenever a step shows. */
+  onStep?: (index: number) => void;
   /** Called whenever the last step shows. */
   onLastStep?: () => void;
   /** Called when the forward button is pressed at the last step. */
@@ -51,7 +54,7 @@ export class RunView {
       run.steps.some(({ state }) => state?.length) && this.#state,
       el("div", { class: "record" }, this.#charts,
         el("details", { class: "log", open: !options.beside }, el("summary", {}, "The steps so far"), this.#log)));
-    this.#show(options.at === "end" ? last : 0);
+    this.#show(options.at === "end" ? last : Math.min(options.at ?? 0, last));
   }
 
   /** Draws the picture now, and not with the next frame. The view must be on the page. */
@@ -130,6 +133,7 @@ export class RunView {
     }
     const current = this.#log.children[index] as HTMLElement;
     this.#log.scrollTop = current.offsetTop - this.#log.clientHeight / 2;
+    this.options.onStep?.(index);
     if (atEnd) this.options.onLastStep?.();
   }
 }

@@ -1,4 +1,4 @@
-/** The engine in the server that serves the player: the operator, or the command line. See faultlab_operator/http/player.py. */
+/** The engine in the server that serves the player: the operator, or the command line. See faultlab_course/http/player.py. */
 
 import { PythonError } from "./engine.ts";
 import type { Answer, Engine } from "./engine.ts";
@@ -25,6 +25,10 @@ export class ServerEngine extends EventTarget implements Engine {
   }
 
   start(): void {}
+
+  get hasToken(): boolean {
+    return !!this.#readToken();
+  }
 
   async call<T>(name: string, values: object): Promise<T> {
     const { signal } = this.#calls;

@@ -1,6 +1,6 @@
 /** Where the player gets lessons and runs: from the course's engine, or from a lab. */
 
-import type { Contents, Opening, Played, Run, Settings, SideBySide } from "./documents.ts";
+import type { Contents, Matches, Opening, Played, Run, Settings, SideBySide } from "./documents.ts";
 import type { LinkSettings } from "./link.ts";
 
 export interface RunRequest {
@@ -17,6 +17,8 @@ export interface RunRequest {
 export interface Runner {
   /** The text of the runner's button. */
   title: string;
+  /** Whether it starts real processes. */
+  isLive?: boolean;
   run(request: RunRequest): Promise<Played>;
 }
 
@@ -34,6 +36,8 @@ export interface Source {
   /** The address at which a newcomer sees one failover. */
   failover: string;
   loadContents(): Promise<Contents>;
+  /** Looks a topic up as `faultlab learn TOPIC` does. */
+  search(topic: string): Promise<Matches>;
   /** Absent if exercises cannot run here. */
   loadExercises?(): Promise<Exercises>;
   /** Absent if the sandbox cannot run here. The sandbox reads its state from the page's address. */

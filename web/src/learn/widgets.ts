@@ -17,6 +17,8 @@ export function drawProse(text: string): HTMLElement[] {
   return text.split(/\n\s*\n/).filter((paragraph) => paragraph.trim()).map((paragraph) => el("p", {}, ...drawInline(paragraph.trim())));
 }
 
+export const drawProblem = (message: string): HTMLElement => el("p", { class: "problem", role: "alert" }, ...drawInline(message));
+
 /** Returns an element that says that the simulator is loading, or why it did not load. It is empty once the simulator is ready. */
 export function drawPythonStatus(python: Engine): HTMLElement {
   const status = el("p", { role: "status" });

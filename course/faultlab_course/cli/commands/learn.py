@@ -54,7 +54,7 @@ def learn(
     ] = 0,
     no_open: Annotated[bool, typer.Option("--no-open", help="For --web: only print the link.")] = False,
     reset: Annotated[
-        bool, typer.Option("--reset", help="Forget which lessons and exercises you have done.")
+        bool, typer.Option("--reset", help="Forget your progress, and the code that you wrote in a browser.")
     ] = False,
     output: Annotated[
         Output,
@@ -133,11 +133,11 @@ def _make_fragment(name: str, overrides: dict[str, str], seed: int | None) -> st
 
 
 def _reset() -> None:
-    """Forgets which lessons and exercises the student has done, and says so."""
+    """Forgets the student's progress, and says so."""
     from faultlab_course.cli.learn import progress
 
     progress.reset()
-    typer.echo("No lesson or exercise is marked as done any more.")
+    typer.echo("No lesson, exercise or challenge is marked as done any more.")
 
 
 def _list_course(output: Output) -> None:
@@ -174,19 +174,19 @@ def _search(topic: str, *, has_options: bool) -> None:
     Raises CliError if the topic is an exercise's name, and CourseError if no lesson matches or `has_options`
     is set.
     """
-    from faultlab_course import catalogue, exercises
-    from faultlab_course.cli.learn import listing, progress, search
+    from faultlab_course import catalogue, exercises, topics
+    from faultlab_course.cli.learn import listing, progress
 
     if topic == "sandbox":
         raise CliError("the sandbox has a command of its own: faultlab sandbox")
     # The list of lessons has the exercises too.
     if topic in [exercise.name for exercise in exercises.list_exercises()]:
         raise CliError(f"{topic} is an exercise: faultlab exercise {topic}")
-    lessons = search.find_lessons(topic)
-    if not lessons or has_options:
+    matches = topics.find_matches(topic)
+    if not matches.lessons or has_options:
         raise catalogue.make_unknown_lesson_error(topic)
     listing.print_matches(
-        lessons, progress.read_done("lessons"), search.find_exercises(topic), progress.read_done("exercises")
+        matches.lessons, progress.read_done("lessons"), matches.exercises, progress.read_done("exercises")
     )
 
 

@@ -87,6 +87,9 @@ async def test_a_teachers_link_is_taken_to_its_end_on_a_phone(site: Site, chromi
     await chromium.run("window.confirm = () => true")
     await student.presses(".reset button")
     await student.waits_for("!document.querySelector('.done')")
+    await chromium.run("document.querySelector('.filter input').focus()")
+    await chromium.send("Input.insertText", text="Redlock")
+    assert await student.sees(".matches a span") == catalogue.load("distributed-lock").title
     assert [complaint for complaint in chromium.complaints if "pyodide.asm.wasm" not in complaint] == []
 
     for wrong, message in {

@@ -12,7 +12,7 @@ import pytest_asyncio
 from faultlab_course import calls
 from faultlab_course.http import engine as course_engine
 from faultlab_course.http.engine import EngineError, EngineProcess
-from faultlab_course.http.player import MAX_CALL_BYTES
+from faultlab_course.http.player import MAX_SANDBOX_CALL_BYTES
 
 from tests.support.polling import until
 
@@ -43,7 +43,7 @@ async def show(engine: EngineProcess, system: str) -> str:
     return json.loads(answer)["result"]["system"]
 
 
-@pytest.mark.parametrize("name", [calls.CHECK_CALL, "lesson.simulate", "os:getcwd"])
+@pytest.mark.parametrize("name", [calls.CHECK_CALL, "lesson.simulate", "progress.sync", "os:getcwd"])
 async def test_the_operator_offers_only_the_sandbox(page: aiohttp.ClientSession, name: str) -> None:
     async with page.post(f"/learn/calls/{name}", json={"name": "raft-vote", "code": "1"}) as response:
         assert response.status == 404
@@ -54,7 +54,7 @@ async def test_the_operator_refuses_other_sites_and_large_calls(page: aiohttp.Cl
     path = "/learn/calls/sandbox.show"
     async with page.post(path, json={}, headers={"Origin": "https://example.org"}) as response:
         assert response.status == 403
-    async with page.post(path, data=" " * (MAX_CALL_BYTES + 1)) as response:
+    async with page.post(path, data=" " * (MAX_SANDBOX_CALL_BYTES + 1)) as response:
         assert response.status == 413
     async with page.get("/learn/..%2Fplayer.py") as response:
         assert response.status == 404

@@ -9,9 +9,8 @@ from faultlab_course.sandbox.engine import commands
 
 from tests.support import ROOT
 from tests.support.local_player import running_player
-from tests.support.sentences import assert_mentions
 from tests.unit.course.http.test_course_on_the_site import native_run, take
-from tests.unit.operator.http.browser import CHROMIUM, Browser
+from tests.unit.operator.http.browser import CHROMIUM, Browser, new_page
 from tests.unit.operator.http.pages_lab import Lab, serving
 from tests.unit.operator.http.sandbox_student import POSITION, SandboxStudent
 
@@ -20,25 +19,25 @@ LINK_OF_0_3_0 = "#sandbox=raft&members=3&pre_vote=false&do=isolate+node-0,write+
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")]
 
 
-async def test_the_command_plays_a_released_link_and_keeps_its_token_out_of_links(chromium: Browser) -> None:
+async def test_the_command_plays_a_released_link_and_keeps_its_token_out_of_links(
+    chromium: Browser, chromium_port: int
+) -> None:
     student = SandboxStudent(chromium)
     macos = os.environ | {"PYTHONPATH": str(ROOT / "tests/support/macos")}
     with running_player("sandbox", f"learn/index.html{LINK_OF_0_3_0}", environment=macos) as (link, _):
         without_token = link.partition("?")[0] + LINK_OF_0_3_0
-        await student.opens(without_token)
-        assert_mentions(await student.sees(".problem"), "token", "terminal")
-        chromium.complaints.clear()
-
         await chromium.open(link)
         await student.sees(".who")
         assert await chromium.run("location.href") == without_token
         assert await chromium.run(POSITION) == commands.show(LINK_OF_0_3_0).position
         await student.does("crash node-1")
-
-        # As in a new tab, the token now comes from the browser's storage.
-        await chromium.open("about:blank")
-        await student.opens(without_token)
-        await student.does("step")
+        copied = await chromium.until("location.hash.includes('crash') && location.href")
+        assert "token" not in copied
+        async with new_page(chromium_port) as fresh_profile:
+            await SandboxStudent(fresh_profile).opens(copied)
+            assert await fresh_profile.run(POSITION) == await chromium.run(POSITION)
+            await SandboxStudent(fresh_profile).does("step")
+            assert fresh_profile.complaints == []
     assert chromium.complaints == []
 
 

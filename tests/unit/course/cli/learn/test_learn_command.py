@@ -16,7 +16,7 @@ from typer.testing import CliRunner
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.world import lab
-from faultlab_course import catalogue, play
+from faultlab_course import catalogue, play, topics
 from faultlab_course.cli.learn import diagrams, lesson_flow, listing, progress, runs, stepper
 from faultlab_course.cli.learn.dialogue import Dialogue, StudentQuit
 from faultlab_course.documents import Contents, Entry, Section
@@ -34,8 +34,10 @@ def one_lesson(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None
     monkeypatch.delenv("FORCE_COLOR", raising=False)
     monkeypatch.setattr(catalogue, "FOLDER", written(tmp_path).parent)
     monkeypatch.setattr(runs, "run_lesson", lambda _lesson, settings, *_, **__: run_with(settings))
+    topics.build_index.cache_clear()
     yield
     catalogue.load.cache_clear()
+    topics.build_index.cache_clear()
 
 
 def learn(*arguments: str, answers: str = "") -> str:

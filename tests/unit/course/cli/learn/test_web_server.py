@@ -23,7 +23,7 @@ from faultlab_cli.docs import server
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.terminal import browser
-from faultlab_course.cli.learn import submission
+from faultlab_course.cli.learn import progress, submission
 from faultlab_course.cli.learn.web_server import TOKEN_HEADER, build_application
 from faultlab_course.exercises import list_exercises
 from faultlab_operator.http import manual
@@ -42,6 +42,7 @@ EXERCISE = list_exercises()[0]
 @pytest_asyncio.fixture
 async def client(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Client]:
     monkeypatch.setattr(manual, "FOLDER", tmp_path / "no-site")
+    monkeypatch.setenv("FAULTLAB_HOME", str(tmp_path / "home"))
     async with TestClient(TestServer(build_application(TOKEN))) as made:
         yield made
 
@@ -84,8 +85,51 @@ async def test_the_servers_own_page_may_run_code(client: Client, tmp_path: Path)
     assert (tmp_path / "ran").exists()
 
 
-async def test_the_sandbox_needs_the_token_too_and_no_other_site_gets_a_preflight(client: Client) -> None:
-    assert (await client.post("/learn/calls/sandbox.contents", json={})).status == 403
+@pytest.mark.parametrize("name", ["progress.sync", "a.new.call", "sandbox.show/../exercise.check"])
+async def test_a_call_that_is_not_declared_harmless_needs_the_token(client: Client, name: str) -> None:
+    assert (await client.post(f"/learn/calls/{name}", json={"changes": []})).status == 403
+
+
+@pytest.mark.slow
+async def test_a_simulation_needs_no_token_but_has_limits(client: Client) -> None:
+    response = await client.post("/learn/calls/sandbox.show", json={"link": "#sandbox=paxos"})
+    assert (await response.json())["result"]["system"] == "paxos"
+    assert (await client.post("/learn/calls/sandbox.show", json={"link": "x" * 2**16})).status == 413
+    too_large = {"name": "cap", "settings": {}, "seed": 2**32}
+    response = await client.post("/learn/calls/lesson.simulate", json=too_large)
+    assert_mentions((await response.json())["error"], "are wrong")
+
+
+@pytest.mark.parametrize("headers", [{"Host": "example.org"}, {"Origin": "https://example.org"}])
+async def test_a_simulation_is_refused_to_other_sites(client: Client, headers: dict[str, str]) -> None:
+    assert (await client.post("/learn/calls/sandbox.contents", json={}, headers=headers)).status == 403
+
+
+async def sync(client: Client, *changes: dict[str, str], reset: bool = False) -> Any:
+    request = {"changes": changes, "reset": reset}
+    return await (await client.post("/learn/calls/progress.sync", json=request, headers=WITH_TOKEN)).json()
+
+
+async def test_a_draft_that_another_browser_replaces_is_kept_until_a_reset(client: Client) -> None:
+    draft = {"kind": "drafts", "name": "raft-vote"}
+    await sync(client, draft | {"text": "first"})
+    await sync(client, draft | {"text": "second", "base": "first"})
+    assert await sync(client, draft | {"text": "other"}) == {"result": [draft | {"text": "other"}]}
+    folder = progress.get_progress_folder()
+    assert [path.read_text() for path in (folder / "replaced-drafts").iterdir()] == ["second"]
+    assert await sync(client, reset=True) == {"result": []}
+    assert list(folder.iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    ("kind", "name"), [("drafts", "../x"), ("drafts", "x\n"), ("lessons", ""), ("..", "x")]
+)
+async def test_progress_is_written_only_into_its_own_folders(client: Client, kind: str, name: str) -> None:
+    assert_mentions((await sync(client, {"kind": kind, "name": name}))["error"], "not saved")
+    assert not progress.get_progress_folder().exists()
+
+
+async def test_no_other_site_gets_a_preflight(client: Client) -> None:
     assert (await client.get("/learn/calls/sandbox.contents")).status == 404
     preflight = await client.options(CHECK, headers={"Origin": "https://example.org"})
     assert preflight.status == 403
@@ -148,17 +192,19 @@ async def test_a_students_code_ends_with_its_connection_or_the_command(
 
 
 def test_the_server_listens_on_loopback_even_if_the_usual_port_is_taken(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         usual = taken.getsockname()[1]
         monkeypatch.setattr(server, "PREFERRED_PORT", usual)
         with server.listen(0) as listener:
             assert listener.getsockname()[0] == "127.0.0.1"
+        assert_mentions(capsys.readouterr().err, str(usual), "another port")
         with pytest.raises(CliError, match="cannot listen"):
             server.listen(usual)
     with server.listen(0) as listener:
         assert listener.getsockname() == ("127.0.0.1", usual)
+    assert capsys.readouterr().err == ""
 
 
 @pytest.fixture
