@@ -57,7 +57,8 @@ class ChangeDetector:
             self._next_id = 1
             self._incarnation = format_time(started or now)
             if restarted:
-                description = "started again"
+                # A status without a role was read from the pod, and a fault may keep its container paused.
+                description = "started again" if status.role else "has a new container"
             else:
                 description = f"runs as {status.role}" if status.role else "runs"
             at = started or now

@@ -4,6 +4,7 @@ import logging
 from collections.abc import Callable, Hashable, Iterator
 from typing import Any, Final
 
+from msgspec.structs import replace
 from pydantic import ValidationError
 
 from faultlab.contract.load import LoadStatus
@@ -84,6 +85,8 @@ class LabSnapshots:
         self._cache: dict[Hashable, tuple[object, Any]] = {}
         self._used_cache_keys: set[Hashable] = set()
         self._broken: set[Key] = set()
+        self._stopped: set[tuple[str | None, str]] = set()
+        """The system and name of each member that a fault keeps from running, which its pod does not show."""
         self.machines: dict[Key, Machines] = {}
         """The machines of each system in the latest snapshot."""
 
@@ -94,7 +97,9 @@ class LabSnapshots:
         """
         self._used_cache_keys.clear()
         self.machines = find_machines(self._services)
-        states = [*self._iter_systems(), *self._iter_loads(), *self._iter_faults(), *self._iter_runs()]
+        self._stopped.clear()
+        faults = list(self._iter_faults())
+        states = [*self._iter_systems(), *self._iter_loads(), *faults, *self._iter_runs()]
         self._cache = {
             cache_key: entry for cache_key, entry in self._cache.items() if cache_key in self._used_cache_keys
         }
@@ -149,7 +154,10 @@ class LabSnapshots:
         """Returns a system's document, followed by the live views that its kind adds."""
         obj = self._services.cache.get(*key)
         assert obj is not None  # nothing was awaited since it was listed
-        views = all_members.get_member_views(self._services, key, obj)
+        views = {
+            name: replace(view, reachable=False) if (format_id(key), name) in self._stopped else view
+            for name, view in all_members.get_member_views(self._services, key, obj).items()
+        }
         version = obj["metadata"].get("generation")
         roles = self._get_cached(("places", key), version, get_placements, obj)
         drawing = self._get_cached(("drawing", key), version, get_drawing, obj)
@@ -229,7 +237,18 @@ class LabSnapshots:
                 phase = "over"
             masked = self._get_masked(fault.scenario.uid) if fault.scenario else _NO_SCENARIO
             version = fault.metadata.resource_version, phase, masked
-            yield self._get_cached((fault.kind_name, fault.id), version, _build_fault, fault, phase, masked)
+            document = self._get_cached(
+                (fault.kind_name, fault.id), version, _build_fault, fault, phase, masked
+            )
+            stops = document.makes in ("killed", "paused") and getattr(fault.spec, "down_until_heal", False)
+            if stops and phase == "standing":
+                names = (
+                    document.members
+                    if document.onsets is None
+                    else [onset.member for onset in document.onsets]
+                )
+                self._stopped.update((document.system, name) for name in names)
+            yield document
 
     def _iter_runs(self) -> Iterator[Run]:
         """Yields a document for each valid Scenario that has not ended, or ended within `RECENT_MS`.

@@ -42,6 +42,8 @@ def upgrade_event(fields: dict[str, Any]) -> RunEvent:
     event = msgspec.convert(fields, RunEvent)
     if "weight" not in fields and event.source == "member":
         event = replace(event, weight=_WEIGHTS.get(event.type, "news"))
+    if event.type == "Started" and not event.role and event.message == f"{event.subject} started again":
+        event = replace(event, message=f"{event.subject} has a new container")  # It may have been paused.
     return add_facts(event)
 
 

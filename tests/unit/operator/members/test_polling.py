@@ -152,6 +152,11 @@ LEADS = {"role": "leader", "term": 4, "leader": "a"}
         ({"started_at": "2026-01-01T00:00:01Z"}, {"started_at": "2026-01-01T00:00:02Z"}, []),
         ({"started_at": "2026-01-01T00:00:01Z"}, {"started_at": "never"}, []),
         (
+            {"role": None, "started_at": "2026-01-01T00:00:01Z"},
+            {"role": None, "started_at": "2026-01-01T00:00:09Z"},
+            [("news", Mentioning("a", "new container", absent="started"))],
+        ),
+        (
             {**LEADS, "started_at": "2026-01-01T00:00:01Z"},
             {**LEADS, "started_at": "2026-01-01T00:00:09Z"},
             [("news", "a started again"), ("news", Mentioning("a is", "leader", "term 4"))],

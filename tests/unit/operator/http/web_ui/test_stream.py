@@ -440,3 +440,19 @@ async def test_members_that_only_clients_ask_are_shown_by_their_pods(
 
     found = await until(members)
     assert found == [("demo-0", True), ("demo-1", True), ("demo-2", False)]
+
+
+@pytest.mark.parametrize(("fields", "reachable"), [({}, False), ({"every": "2s"}, True)])
+def test_a_member_that_a_kill_keeps_down_is_down_whatever_its_pod_says(
+    lab: Room, fields: dict[str, str], reachable: bool
+) -> None:
+    lab.cache.put(cluster())
+    lab.hub.lead("demo-1", term=1)
+    selected = {"type": "Selected", "status": "True", "reason": "Chosen", "message": ""}
+    status = {"conditions": [selected], "targets": ["demo-1"], "injectedAt": format_time(NOW)}
+    fault = partition(**status, healsAt="2999-01-01T00:00:00Z") | {"kind": "ProcessFault"}
+    selector = fault["spec"]["selector"]
+    spec = {"selector": selector, "target": {"members": ["demo-1"]}, "action": "kill", "duration": "9s"}
+    lab.cache.put(fault | {"spec": spec | fields})
+    (system,) = (document for document in LabSnapshots(lab.services).take() if isinstance(document, System))
+    assert system.members[1].reachable == reachable
