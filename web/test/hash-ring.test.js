@@ -27,6 +27,13 @@ test("each join is counted by itself", () => {
   assert.deepEqual(shares([...THREE, ...JOIN, { event: "Started", member: "e" }, led("e", 5), took(2, 5, "", "0800")]), [0.125, 0.8]);
 });
 
+test("a reported ring is compared only with an earlier one that the page has seen", () => {
+  const now = Array.from({ length: 16_384 }, (_, slot) => "adbc"[slot >> 12]);
+  const placement = createPlacement();
+  for (const mark of JOIN) recordPlacement(placement, mark);
+  assert.equal(compareWithModulo(placement, now), undefined);
+});
+
 test("a ring with unknown parts is not shown", () => {
   assert.equal(shares(THREE.slice(0, -1)), undefined);
 });

@@ -91,20 +91,18 @@ test("only the latest orders are remembered", () => {
   assert.equal(scene(marks, 0).memory.sagas.traces.size, 300);
 });
 
-test("each reader of a log has its own offset, and a new projector begins at the start", () => {
-  const at = (marks, atMs) => listReaders(scene(marks, atMs), "projector").map((reader) => [reader.position, reader.unread]);
-  const marks = [worked(0, "projector-0", { taken: 9, offset: 50, keepsUp: true }), worked(0, "projector-1", { taken: 9, offset: 50, keepsUp: true }),
-    worked(1000, "orders-0", { published: { projector: 20 } })];
-  assert.deepEqual(at(marks, 1000), [[50, 0], [50, 0]], "their own summaries are not due yet");
-  marks.push(worked(2000, "projector-0", { taken: 20, offset: 70, keepsUp: true }));
-  assert.deepEqual(at(marks, 2000), [[70, 0], [50, 20]]);
-  assert.deepEqual(at([...marks, mark(2100, "projector-0", "Started")], 2100), [[0, 70], [50, 20]]);
+const withTotals = (totals, atMs, settings) => ({ ...scene([], atMs, settings), reported: { "(system)": { picture: totals } } });
+
+test("without any event, each reader of a log has its own offset", () => {
+  const consumers = { "shop-projector-0": { position: 70, keptUpMs: 2000 }, "shop-projector-1": { position: 50, keptUpMs: 1000 } };
+  const at = (atMs) => listReaders(withTotals({ sources: { projector: { end: 70, consumers } } }, atMs), "projector").map((reader) => [reader.position, reader.unread]);
+  assert.deepEqual(at(2000), [[70, 0], [50, 0]], "its own summary is not due yet");
+  assert.deepEqual(at(3000), [[70, 0], [50, 20]]);
 });
 
-test("the consumers of a queue share its messages, and a new one cannot read them again", () => {
-  const marks = [worked(0, "orders-0", { published: { projector: 30 } }), worked(100, "projector-0", { taken: 12 }), worked(200, "projector-1", { taken: 8 }),
-    mark(300, "projector-0", "Started")];
-  const current = scene(marks, 300, { messages: "queue" });
+test("the consumers of a queue share its messages", () => {
+  const consumers = { "shop-projector-0": { position: 12 }, "shop-projector-1": { position: 8 } };
+  const current = withTotals({ sources: { projector: { end: 30, consumers } } }, 300, { messages: "queue" });
   assert.deepEqual(listReaders(current, "projector").map((reader) => [reader.position, reader.unread]), [[12, 10], [8, 10]]);
   assert.equal(getAppearance(current, "projector-1").badge.text, "10");
 });

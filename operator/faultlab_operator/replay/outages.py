@@ -6,8 +6,6 @@ Pure. Times are Unix milliseconds.
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-import msgspec
-
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab_operator.common.times import NS_PER_MS, parse_unix_ms
 from faultlab_operator.faults import FAULTS
@@ -24,22 +22,6 @@ def find_outages(record: RunRecord, events: Sequence[RunEvent]) -> list[Outage]:
         outages += iter_fault_outages(record, fault, events)
         outages += _iter_replacement_outages(fault)
     return outages
-
-
-def explain_paused_starts(events: Sequence[RunEvent], outages: Sequence[Outage]) -> list[RunEvent]:
-    """Returns the events, rewording each start of a container that a kill still kept from running."""
-    kills = [outage for outage in outages if outage.state == "down"]
-    explained: list[RunEvent] = []
-    for event in events:
-        # A start without a role was read from the pod's status, and does not show that the program runs.
-        is_container = event.type == "Started" and not event.role and event.weight == "news"
-        at_ms = (parse_unix_ms(event.wall_time) or 0) if is_container else 0
-        if is_container and any(kill.member == event.subject and kill.covers(at_ms) for kill in kills):
-            message = f"{event.subject} has a new container, which does not run yet"
-            explained.append(msgspec.structs.replace(event, message=message))
-        else:
-            explained.append(event)
-    return explained
 
 
 def rebuild_fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, Any]:

@@ -14,16 +14,19 @@ import msgspec
 
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab.contract.web_ui import (
+    WHOLE_SYSTEM,
     Change,
     Fault,
     Holds,
     Lab,
     Load,
+    LogEnds,
     Mark,
     Onset,
     PhaseSpan,
     Replay,
     Run,
+    Tick,
 )
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.reading import read_events
@@ -36,7 +39,7 @@ from faultlab_operator.judge.steady.requests import RequestClassifier
 from faultlab_operator.judge.verdict_file import find_verdict
 from faultlab_operator.replay.members import MemberTracker
 from faultlab_operator.replay.operations import TickBuilder, load_ticks, read_events_and_cache_ticks
-from faultlab_operator.replay.outages import explain_paused_starts, find_outages, rebuild_fault_manifest
+from faultlab_operator.replay.outages import find_outages, rebuild_fault_manifest
 from faultlab_operator.replay.pods import map_members_to_systems
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.replay.view_model import (
@@ -83,7 +86,6 @@ def build_replay(directory: Path, verdict: VerdictDocument | None = None) -> Rep
     run = RecordedRun(directory)
     run.verdict = verdict or run.verdict
     outages = find_outages(run.record, run.events)
-    run.events = explain_paused_starts(run.events, outages)
     marks = list(iter_marks(run))
     changes: list[Change] = [
         *_iter_run_documents(run),
@@ -91,6 +93,7 @@ def build_replay(directory: Path, verdict: VerdictDocument | None = None) -> Rep
         *_iter_load_documents(run),
         *chain.from_iterable(iter_fault_documents(run, fault) for fault in run.record.faults),
         *marks,
+        *_iter_totals(run, marks),
         *_mark_wrong_answers(run),
         *_iter_history_documents(run, marks),
     ]
@@ -310,6 +313,20 @@ def iter_marks(run: RecordedRun, *, everything: bool = False) -> Iterator[Mark]:
             clocks=event.clocks,
             facts=event.facts,
         )
+
+
+def _iter_totals(run: RecordedRun, marks: Sequence[Mark]) -> Iterator[Tick]:
+    """Yields a system's totals after each event that counts towards them."""
+    for name, kind in run.record.kinds.items():
+        if kind not in SYSTEMS:
+            continue
+        system = run.get_system_id(name)
+        tally = SYSTEMS[kind].display.tally()
+        for mark in sorted(marks, key=lambda mark: mark.at_ms):
+            if mark.of == system and (totals := tally(mark)):
+                yield Tick(
+                    max(mark.at_ms, run.began_ms), logs={system: {WHOLE_SYSTEM: LogEnds(picture=totals)}}
+                )
 
 
 def _mark_wrong_answers(run: RecordedRun) -> Iterator[Mark]:

@@ -28,7 +28,7 @@ from faultlab_operator.judge.reachability import compute_reachability, get_leade
 from faultlab_operator.judge.story import topology
 from faultlab_operator.judge.story.faults import describe_restarts, find_fenced_members
 from faultlab_operator.judge.windows import to_history_ns
-from faultlab_operator.replay.outages import explain_paused_starts, find_outages
+from faultlab_operator.replay.outages import find_outages
 from faultlab_operator.replay.proofs import extract_proofs
 from faultlab_operator.report import charts, pods, reproduce, sections
 from faultlab_operator.report.connections import render_connection_charts
@@ -123,9 +123,7 @@ def render_report(
         "faults": sections.render_faults(verdict.faults, run.record, run.events),
         "machines": pods.build_machine_rows(run.events),
         "workloads": pods.build_workload_rows(run.record, run.events),
-        "events": sections.render_event_list(
-            explain_paused_starts(run.events, find_outages(run.record, run.events)), run.record.members
-        ),
+        "events": sections.render_event_list(run.events, run.record.members),
         "phases": sections.build_phase_rows(run.record.phases),
         "search": run.record.scenario_spec.invocation.search,
         "remedies": [

@@ -284,6 +284,8 @@ class Display(NamedTuple):
     """Builds extra views for the web UI from the system's id, the time, its members and its status. Pure."""
     replay_views: Callable[[str, Sequence[RunEvent]], Iterable[Spread]] = lambda *_: ()
     """Builds the same views for a past run, from the system's id and its members' events."""
+    tally: Callable[[], Callable[[Mark], dict[str, Any] | None]] = lambda: lambda _: None
+    """Creates a function that is given each event of one system's members, and returns any new totals."""
     chart_marks: Mapping[str, str] = {}
     """The label of each type of event that a report's charts mark, besides elections."""
     leader_title: str = "leader"

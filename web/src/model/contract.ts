@@ -284,6 +284,8 @@ export interface LogEnds {
   picture?: Record<string, unknown>;
 }
 
+export const WHOLE_SYSTEM = "(system)";
+
 export interface Tick {
   type: "tick";
   atMs: number;

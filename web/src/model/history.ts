@@ -39,8 +39,6 @@ export interface Rates {
 const BLOCK_SIZE = 256;
 const RETENTION_MS = 3_600_000;
 const MAX_MARKS = 20_000;
-/** The operator reports a new system within this time. */
-const MAX_REPORT_DELAY_MS = 5000;
 
 /** A batch of changes with the state before them, so that the state at any time takes at most one block to compute. */
 interface Block {
@@ -87,8 +85,6 @@ export class History {
   #isEmptyLab = false;
   /** The marks from before the latest snapshot. A new operator asks the members for their past events, and so sends those again. */
   #knownMarks = new Set<string>();
-  /** When the latest gap ended, or else when the history began: no event is missing since then. */
-  completeSinceMs = 0;
 
   record(change: Change): void {
     if (change.type === "lab") this.#knownMarks = new Set(this.marks.map(makeMarkKey));
@@ -98,9 +94,6 @@ export class History {
     // If the lab was empty, the history begins with the first change after that.
     if (this.#isEmptyLab && this.#blocks[0]) this.#blocks[0].firstMs = atMs;
     if (!this.firstMs || this.#isEmptyLab) this.firstMs = atMs;
-    // An operator that has just started has no past, so a system that is older than its first report also counts.
-    const isFound = change.type === "system" && !before.systems.has(change.id) && (change.createdMs ?? atMs) < atMs - MAX_REPORT_DELAY_MS;
-    if (!this.lastMs || before.isGap || isFound) this.completeSinceMs = atMs;
     this.#isEmptyLab = change.type === "lab" && !this.lastMs && !change.systems?.length && !change.runs?.length && !change.faults?.length;
     this.lastMs = atMs;
     this.latest = applyChange(before, change);
@@ -307,7 +300,6 @@ export class History {
     const oldest = this.#blocks[0] as Block;
     if (oldest.firstMs === this.firstMs) return;
     this.firstMs = oldest.firstMs;
-    this.completeSinceMs = Math.max(this.completeSinceMs, this.firstMs);
     this.marks = this.marks.filter((mark) => mark.atMs >= this.firstMs).slice(-MAX_MARKS);
     this.overlaps = this.overlaps.filter((overlap) => (overlap.toMs ?? Infinity) >= this.firstMs).slice(-MAX_MARKS);
     for (const [id, atMs] of this.deployedMs) if (atMs < this.firstMs) this.deployedMs.delete(id);

@@ -1,4 +1,7 @@
-/** The ring of a store with consistent hashing, beside what `hash % n` would have done with the same nodes. */
+/** The ring of a store with consistent hashing, beside what `hash % n` would have done with the same nodes.
+ *
+ * The live ring is the one that the directory's leader reports. Events give the ring of a replay, and the ring before a node joined.
+ */
 
 import type { Mark } from "../model/contract.ts";
 import { compareNames } from "../model/format.ts";
@@ -13,6 +16,9 @@ const SAMPLE_SIZE = 72;
 
 /** By slot, the node that serves it; undefined while that is unknown. */
 type Owners = (string | undefined)[];
+
+/** By node, the start and end of each range of slots that it serves, as in a `Handover`. */
+export type Ring = Record<string, Handover["places"]>;
 
 export interface Placement {
   /** By slot, the Raft group that owns it; 0 while that is unknown. */
@@ -40,11 +46,19 @@ interface Handover {
   places: [string, string | null][];
 }
 
+const parseRange = ([start, end]: Handover["places"][number]): [number, number] => [parseInt(start || "0", 16), end === null ? SLOTS : parseInt(end, 16)];
+
+/** Returns the reported owners. A shard that has no leader now keeps the last one that an event named. */
+function getCurrentOwners(placement: Placement, ring: Ring = {}): Owners {
+  const owners = getOwners(placement);
+  for (const [node, ranges] of Object.entries(ring)) for (const range of ranges) owners.fill(node, ...parseRange(range));
+  return owners;
+}
+
 function applyHandover(placement: Placement, { move, group, places: ranges }: Handover): void {
   const { groups, moves } = placement;
-  for (const [start, end] of ranges) {
-    const last = end === null ? SLOTS : parseInt(end, 16);
-    for (let slot = parseInt(start || "0", 16); slot < last; slot++) {
+  for (const [start, end] of ranges.map(parseRange)) {
+    for (let slot = start; slot < end; slot++) {
       // Each new leader of a group reports its handovers again.
       if (groups[slot] && (moves[slot] as number) >= move) continue;
       if (move) placement.before ??= getOwners(placement);
@@ -81,11 +95,10 @@ export interface Comparison {
   moduloWouldMove: number;
 }
 
-/** Compares the share of slots that moved with the share that `hash % n` would move. Undefined until every slot has a known owner. */
-export function compareWithModulo(placement: Placement): Comparison | undefined {
-  const now = getOwners(placement);
-  if (now.includes(undefined)) return undefined;
-  const before = placement.before && !placement.before.includes(undefined) ? placement.before : now;
+/** Compares the share of slots that moved with the share that `hash % n` would move. Undefined unless both rings are known. */
+export function compareWithModulo(placement: Placement, now = getOwners(placement)): Comparison | undefined {
+  const before = placement.before ?? getOwners(placement);
+  if (now.includes(undefined) || before.includes(undefined)) return undefined;
   const moduloWouldMove = getMovedShare(assignByModulo(listNodes(before), SLOTS), assignByModulo(listNodes(now), SLOTS));
   return { before, now, moved: getMovedShare(before, now), moduloWouldMove };
 }
@@ -104,33 +117,35 @@ function buildArcs(before: Owners, now: Owners): Arc[] {
 
 const formatPercent = (share: number): string => `${Math.round(share * 100)}%`;
 
-function drawFigure(title: string, before: Owners, now: Owners, share: number, verb: string, nodes: string[]): HTMLElement {
+function drawFigure(title: string, before: Owners, now: Owners, figure: string, label: string, nodes: string[]): HTMLElement {
   return el("figure", {},
-    drawRing(buildArcs(before, now), nodes, [formatPercent(share), verb], `${title}: ${formatPercent(share)} ${verb}`),
+    drawRing(buildArcs(before, now), nodes, [figure, label], `${title}: ${figure} ${label}`),
     el("figcaption", {}, title));
 }
 
 /** Builds the panel of both rings. `copies` is the number of replicas of a shard: with several, a new leader need not copy any keys. */
-export function buildRingPanel(placement: Placement, copies: number): Panel {
+export function buildRingPanel(placement: Placement, copies: number, reported?: Ring): Panel {
   const draw = (): HTMLElement[] => {
-    const comparison = compareWithModulo(placement);
-    if (!comparison) return [];
-    const { before, now } = comparison;
+    const now = getCurrentOwners(placement, reported);
+    if (now.includes(undefined)) return [];
+    const comparison = compareWithModulo(placement, now);
+    const before = comparison?.before ?? now;
     const [oldNodes, newNodes, allNodes] = [listNodes(before), listNodes(now), listNodes([...before, ...now])];
     const nodes = oldNodes.length === newNodes.length ? `${newNodes.length} nodes` : `${oldNodes.length}\u00a0→\u00a0${newNodes.length}\u00a0nodes`;
     return [
-      el("div", { class: "rings" },
-        drawFigure(`Consistent hashing, ${nodes}`, before, now, comparison.moved, copies > 1 ? "new leader" : "moved", allNodes),
+      el("div", { class: "rings" }, ...(comparison ? [
+        drawFigure(`Consistent hashing, ${nodes}`, before, now, formatPercent(comparison.moved), copies > 1 ? "new leader" : "moved", allNodes),
         drawFigure(`hash % n, ${nodes} (computed)`, assignByModulo(oldNodes, SAMPLE_SIZE), assignByModulo(newNodes, SAMPLE_SIZE),
-          comparison.moduloWouldMove, "would move", allNodes)),
+          formatPercent(comparison.moduloWouldMove), "would move", allNodes),
+      ] : [drawFigure("Consistent hashing", now, now, String(newNodes.length), "nodes", allNodes)])),
       el("p", { class: "legend" },
         ...newNodes.map((node) => el("span", { class: `sign ${getColourClass(node, allNodes)}` },
           `${node}: ${formatPercent(now.filter((owner) => owner === node).length / SLOTS)}`)),
-        el("span", { class: "sign sign-line moved" }, "inner marks: hashes whose node has changed")),
+        comparison && el("span", { class: "sign sign-line moved" }, "inner marks: hashes whose node has changed")),
     ];
   };
   // The table beside it changes much more often than the ring.
-  const key = String(placement.changes);
+  const key = JSON.stringify([placement.changes, reported]);
   if (placement.cache?.key !== key) placement.cache = { key, elements: draw() };
   const { elements } = placement.cache;
   return { key, draw: () => elements };

@@ -76,8 +76,6 @@ export interface Panel {
 export interface Picture<Memory = undefined> {
   /** Gathers the system's events, in order. `record` mutates the memory. Going back in time creates a new memory. */
   memory?: { create(): Memory; record(memory: Memory, mark: Mark): void };
-  /** Returns a sentence about what is incomplete if the page has not had all of the system's events. */
-  describeMissedEvents?(system: System): string | undefined;
   /** Positions the members, instead of the document's layout or the boxes of their machines. */
   layOut?(members: readonly Member[], clients: number, width: number): Layout;
   /** Returns whether a line joins two members. By default all are joined. */

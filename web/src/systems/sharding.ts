@@ -4,7 +4,7 @@ import type { Move, Spread } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
 import { compareNames, formatCount, formatDuration, formatNumber, formatTime } from "../model/format.ts";
 import { createPlacement, recordPlacement, buildRingPanel } from "./hash-ring.ts";
-import type { Placement } from "./hash-ring.ts";
+import type { Placement, Ring } from "./hash-ring.ts";
 import type { Picture, Scene } from "./picture.ts";
 import { drawLoadChart } from "./sharding/chart.ts";
 import { describeOverload, getCurrentSample, MIN_STEP_MS } from "./sharding/model.ts";
@@ -56,8 +56,6 @@ function describeMitigations({ state, system, atMs, range }: Scene<Placement>): 
 
 export const sharding: Picture<Placement> = {
   memory: { create: createPlacement, record: recordPlacement },
-  describeMissedEvents: ({ drawing }) => ((drawing?.settings as Settings | undefined)?.partitioning?.type === "consistentHash"
-    ? "The rings may lack earlier moves, or be absent." : undefined),
   membersTitle: "The nodes, their links and their shards",
 
   getAlarms(scene, defaults) {
@@ -69,9 +67,9 @@ export const sharding: Picture<Placement> = {
   },
 
   getOverview(scene) {
-    const { state, system, memory, range, atMs } = scene;
+    const { state, system, memory, reported, range, atMs } = scene;
     const { replicas = 1, partitioning }: Settings = system.drawing?.settings ?? {};
-    const ring = partitioning?.type === "consistentHash" ? buildRingPanel(memory, replicas) : undefined;
+    const ring = partitioning?.type === "consistentHash" ? buildRingPanel(memory, replicas, reported[system.leader ?? ""]?.picture?.ring as Ring | undefined) : undefined;
     const moves = (state.spreads.get(system.id)?.moves ?? []).slice(0, 6).map(describeMove);
     const mitigations = describeMitigations(scene);
     return {

@@ -8,7 +8,7 @@ import type { Picture, Scene } from "./picture.ts";
 import * as messages from "./shop/messages.ts";
 import * as saga from "./shop/saga.ts";
 import * as twoPhase from "./shop/two-phase-commit.ts";
-import { SERVICES } from "./shop/work.ts";
+import { getTotals, SERVICES } from "./shop/work.ts";
 
 const ROW_HEIGHT = 125;
 const MIN_WIDE_WIDTH = 640;
@@ -59,7 +59,6 @@ export function getName(system: System, { name, place }: Member, width: number):
 export interface Memory {
   inDoubt: twoPhase.InDoubtOrders;
   sagas: saga.Sagas;
-  sources: messages.Sources;
 }
 
 const isTwoPhase = ({ system }: Pick<Scene, "system">): boolean => system.drawing?.settings?.transactions === "twoPhaseCommit";
@@ -71,15 +70,12 @@ export const shop: Picture<Memory> = {
   servesClients: (member) => member.place === "orders",
 
   memory: {
-    create: () => ({ inDoubt: new Map(), sagas: { traces: new Map() }, sources: new Map() }),
+    create: () => ({ inDoubt: new Map(), sagas: { traces: new Map() } }),
     record(memory, mark) {
       twoPhase.recordInDoubt(memory.inDoubt, mark);
       saga.recordSteps(memory.sagas, mark);
-      messages.recordMessages(memory.sources, mark);
     },
   },
-
-  describeMissedEvents: (system) => (isTwoPhase({ system }) ? undefined : "Its counts of messages and orders may be too low."),
 
   getAppearance(scene, member, defaults) {
     const overrides = isTwoPhase(scene)
@@ -94,7 +90,7 @@ export const shop: Picture<Memory> = {
 
   getLegend(scene) {
     if (isTwoPhase(scene)) return twoPhase.LEGEND;
-    return [...(scene.memory.sagas.followed ? saga.LEGEND : []), ...(scene.memory.sources.size ? messages.LEGEND : [])];
+    return [...(scene.memory.sagas.followed ? saga.LEGEND : []), ...(Object.keys(getTotals(scene).sources).length ? messages.LEGEND : [])];
   },
 
   getPanel(scene) {

@@ -2,14 +2,14 @@
 
 import { showState } from "../learn/mechanism/state.ts";
 import type { Key, System } from "../model/contract.ts";
-import { describeFault } from "../model/faults.ts";
+import { describeFault, formatNames } from "../model/faults.ts";
 import { isLeader } from "../model/history.ts";
 import type { History } from "../model/history.ts";
 import { concernsSystem, groupByMachine, hitsMachineOf } from "../model/machines.ts";
 import { getNamespace } from "../model/namespaces.ts";
 import { hasTerms, describeLeadership, findActiveFaults } from "../model/state.ts";
 import type { State } from "../model/state.ts";
-import { formatDuration, formatTime } from "../model/format.ts";
+import { formatDuration } from "../model/format.ts";
 import { isLarge } from "../model/workloads.ts";
 import type { Picture, Range, Scene } from "../systems/picture.ts";
 import { PICTURES } from "../systems/table.ts";
@@ -29,7 +29,12 @@ function describeStaleLeaders({ system, members }: Scene<unknown>): string[] {
   return [`${describeLeadership(system)}, and ${others.join(", ")} still ${others.length > 1 ? "believe they lead" : "believes it leads"}`];
 }
 
-const describeReadiness = ({ message, ready }: System): string => message || (ready ? "Ready" : "Starting");
+function describeReadiness(system: System): string {
+  if (!system.ready) return system.message || "Starting";
+  // Kubernetes calls a paused pod ready until a probe fails.
+  const silent = (system.members ?? []).filter((member) => !member.reachable).map((member) => member.name);
+  return silent.length ? `Ready, but no answer from ${formatNames(silent, system)}` : "Ready";
+}
 
 function describeStatus(system: System): string {
   if (system.leader) return describeLeadership(system);
@@ -51,7 +56,6 @@ export class SystemCard {
   readonly #memory: MemoryTracker<unknown>;
   readonly #status = el("p", { class: "status" });
   readonly #gone = el("p", { class: "hint last", hidden: true });
-  readonly #caveat = el("p", { class: "hint", hidden: true });
   readonly #faults = el("ul", { class: "faults" });
   readonly #lostMachines = el("ul", { class: "faults lost-machines" });
   /** For a picture that does not show the machines. */
@@ -75,7 +79,7 @@ export class SystemCard {
     this.root = el(
       "section", { class: `card system${drawing?.picture ? ` picture-${drawing.picture}` : ""}`, "aria-label": `${name} in ${getNamespace(id)}` },
       el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${getNamespace(id)}`)), this.#status), this.controls, this.#gone, this.#faults, this.#lostMachines,
-      ...body, this.#caveat, el("footer", {}, this.#help, this.#load),
+      ...body, el("footer", {}, this.#help, this.#load),
     );
   }
 
@@ -86,9 +90,6 @@ export class SystemCard {
     if (!system) return;
     this.#gone.hidden = !isGone && !state.isGap;
     setText(this.#gone, isGone ? "As it was at the end of the run. It is no longer running." : "No data for this time. This is the last state that the page saw.");
-    const caveat = (system.createdMs ?? Infinity) < history.completeSinceMs && this.#picture.describeMissedEvents?.(system);
-    this.#caveat.hidden = !caveat;
-    setText(this.#caveat, `The page may have missed events before ${formatTime(history.completeSinceMs, 0)}. ${caveat}`);
     // Beside an outcome, which pods were still ready at the end is of no interest.
     this.#status.hidden = isGone && !!this.#picture.getOverview;
     const scene: Scene<unknown> = {

@@ -6,12 +6,12 @@ import functools
 import logging
 from collections import Counter
 from collections.abc import Callable, Iterator
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
 from faultlab.contract.member import MemberEvent, MemberStatus
-from faultlab.contract.web_ui import TICK_MS, Gone, LogEnds, Mark, Run, Spread, Tick
+from faultlab.contract.web_ui import TICK_MS, WHOLE_SYSTEM, Gone, LogEnds, Mark, Run, Spread, Tick
 from faultlab_operator.children.status_types import OVERLOADED
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.common.times import parse_unix_ms
@@ -62,6 +62,7 @@ class LabWatcher:
         self._journaled: dict[tuple[type, str], LabDocument] = {}
         self._throughputs: dict[str, Throughput] = {}
         self._logs: dict[tuple[str, str], LogEnds] = {}
+        self._totals: dict[str, LogEnds] = {}
         self._ticked_ms = get_last_tick_end(self._now_ms())
         self._logs_checked_ms = 0
         self._spreads_due_ms = 0
@@ -209,14 +210,19 @@ class LabWatcher:
     def _update_subscriptions(self, systems: frozenset[Key]) -> None:
         """Subscribes to the member events of exactly these systems, and drops others' alarm counts."""
         for key in systems - self._listening.keys():
-            handler = functools.partial(self._on_member_event, format_id(key))
+            handler = functools.partial(
+                self._on_member_event, format_id(key), SYSTEMS[key.kind].display.tally()
+            )
             self._listening[key] = self._services.members.subscribe(key, handler)
         for key in self._listening.keys() - systems:
             self._listening.pop(key)()
             self.alarms.pop(format_id(key), None)
+            self._totals.pop(format_id(key), None)
 
-    def _on_member_event(self, system: str, event: MemberEvent) -> None:
-        """Adds a member's event to the journal as a mark, and counts alarms.
+    def _on_member_event(
+        self, system: str, tally: Callable[[Mark], dict[str, Any] | None], event: MemberEvent
+    ) -> None:
+        """Adds a member's event to the journal as a mark, and updates the totals and the count of alarms.
 
         Skips checkpoints and old events.
         """
@@ -240,6 +246,8 @@ class LabWatcher:
             facts=event.facts,
         )
         self._journal.add(mark, now_ms)
+        if totals := tally(mark):
+            self._totals[system] = LogEnds(picture=totals)
 
     def _tick(self, now_ms: int) -> None:
         """Journals the loads' completed ticks in order, once all running loads have reported them or timed
@@ -275,16 +283,15 @@ class LabWatcher:
                 self._journal.add(Tick(last_tick_ms, logs=logs), now_ms)
 
     def _find_changed_logs(self) -> dict[str, dict[str, LogEnds]]:
-        """Returns the log indexes that changed since the last call, by system and member."""
-        moved: dict[str, dict[str, LogEnds]] = {}
-        current: dict[tuple[str, str], LogEnds] = {}
+        """Returns the log indexes and totals that changed since the last call, by system and member."""
+        current = {(system, WHOLE_SYSTEM): totals for system, totals in self._totals.items()}
         for key in self._snapshots.iter_system_keys():
             for name, view in self._services.members.get_views(key).items():
-                ends = get_log_ends(view.status)
-                if ends != _NO_LOG:
-                    current[format_id(key), name] = ends
-                    if self._logs.get((format_id(key), name)) != ends:
-                        moved.setdefault(format_id(key), {})[name] = ends
+                current[format_id(key), name] = get_log_ends(view.status)
+        moved: dict[str, dict[str, LogEnds]] = {}
+        for (system, name), ends in current.items():
+            if ends not in (_NO_LOG, self._logs.get((system, name))):
+                moved.setdefault(system, {})[name] = ends
         self._logs = current
         return moved
 

@@ -9,6 +9,7 @@ from faultlab_operator.systems.shop.checks import CHECKS
 from faultlab_operator.systems.shop.plan import ROLES, build_plan
 from faultlab_operator.systems.shop.report_section import build_report_section
 from faultlab_operator.systems.shop.resource import OrderProcessing
+from faultlab_operator.systems.shop.tally import ShopTally
 
 GLOSSARY: Final = (
     ("books", r"the books", "what the four databases say about orders, stock, money and parcels"),
@@ -59,5 +60,5 @@ SYSTEM: Final = _GROUP._replace(
         ),
     ),
     checks=Checks(CHECKS),
-    display=Display(report_section=build_report_section, glossary=GLOSSARY, drawing=DRAWING),
+    display=Display(report_section=build_report_section, glossary=GLOSSARY, drawing=DRAWING, tally=ShopTally),
 )

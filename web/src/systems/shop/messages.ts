@@ -1,15 +1,12 @@
-/** The broker's queues or logs, and how far each consumer has come.
- *
- * The broker is not queried. A log's offsets are those that the consumers report. The backlog is estimated from what the
- * publishers report as sent, and corrected whenever a consumer has caught up.
- */
+/** The broker's queues or logs, and how far each consumer has come. */
 
-import type { Key, Mark, Member } from "../../model/contract.ts";
+import type { Key, Member } from "../../model/contract.ts";
 import { formatNumber } from "../../model/format.ts";
 import { el } from "../../ui/dom.ts";
 import { stripSystemName } from "../picture.ts";
 import type { Appearance, Panel, Scene } from "../picture.ts";
-import { getRole, getWork } from "./work.ts";
+import { getTotals } from "./work.ts";
+import type { Consumer } from "./work.ts";
 
 /** A consumer counts as caught up for this long after it says so, because publishers report at other times than it does. */
 const CAUGHT_UP_MS = 1600;
@@ -17,52 +14,11 @@ const MAX_BOXES = 30;
 
 export const LEGEND: Key[] = [{ text: "unread messages", sign: "box", tone: "warn" }];
 
-interface Consumer {
-  /** The next offset on a log; on a queue the number of messages that it took. */
-  position: number;
-  onLog?: boolean;
-  keptUpMs?: number;
-  /** A new process that reads the log from its start. */
-  rereads?: boolean;
-}
-
-/** A role's log or queue. */
-interface Source {
-  /** The position of the last message, counted as its consumers count. */
-  end: number;
-  consumers: Map<string, Consumer>;
-}
-
-export type Sources = Map<string, Source>;
-type ShopScene = Scene<{ sources: Sources }>;
-
-function getOrCreateSource(sources: Sources, role: string): Source {
-  const source = sources.get(role) ?? { end: 0, consumers: new Map() };
-  sources.set(role, source);
-  return source;
-}
+type ShopScene = Scene<unknown>;
 
 const hasLogs = ({ system }: ShopScene): boolean => system.drawing?.settings?.messages !== "queue";
 
-const sumPositions = (consumers: Iterable<Consumer>): number => [...consumers].reduce((sum, consumer) => sum + consumer.position, 0);
-
-export function recordMessages(sources: Sources, mark: Mark): void {
-  const [work, member = ""] = [getWork(mark), mark.member];
-  const role = getRole(member);
-  // The other consumers store their offsets.
-  if (mark.event === "Started" && role === "projector" && sources.get(role)?.consumers.get(member)?.onLog) {
-    getOrCreateSource(sources, role).consumers.set(member, { position: 0, onLog: true, rereads: true });
-  }
-  if (!work) return;
-  for (const [recipient, sent] of Object.entries(work.published ?? {})) getOrCreateSource(sources, recipient).end += sent;
-  if (!work.taken && !work.keepsUp) return;
-  const source = getOrCreateSource(sources, role);
-  const before = source.consumers.get(member) ?? { position: 0 };
-  const position = work.offset ?? before.position + (work.taken ?? 0);
-  const onLog = work.offset !== undefined;
-  source.consumers.set(member, { ...before, position, onLog, keptUpMs: work.keepsUp ? mark.atMs : undefined });
-  if (work.keepsUp) source.end = onLog ? position : sumPositions(source.consumers.values());
-}
+const sumPositions = (consumers: Consumer[]): number => consumers.reduce((sum, consumer) => sum + consumer.position, 0);
 
 export interface Reader {
   name: string;
@@ -74,13 +30,13 @@ export interface Reader {
 
 /** Returns the consumers of a role's log or queue. */
 export function listReaders(scene: ShopScene, role: string): Reader[] {
-  const { members, memory, atMs } = scene;
-  const source = memory.sources.get(role);
+  const { members, atMs } = scene;
+  const source = getTotals(scene).sources[role];
   if (!source) return [];
-  const keepsUp = (consumer?: Consumer): boolean => consumer?.keptUpMs !== undefined && atMs - consumer.keptUpMs < CAUGHT_UP_MS;
-  const consumers = [...source.consumers.values()];
+  const keepsUp = (consumer?: Consumer): boolean => !!consumer?.keptUpMs && atMs - consumer.keptUpMs < CAUGHT_UP_MS;
+  const consumers = Object.values(source.consumers);
   return members.filter((member) => member.place === role).map(({ name }) => {
-    const consumer = source.consumers.get(name);
+    const consumer = source.consumers[name];
     const position = consumer?.position ?? 0;
     const [caughtUp, read] = hasLogs(scene) ? [keepsUp(consumer), position] : [consumers.some(keepsUp), sumPositions(consumers)];
     return { name, position, unread: caughtUp ? 0 : Math.max(0, source.end - read), rereads: !!consumer?.rereads };

@@ -7,7 +7,7 @@
 import type { Key, Mark, Member, Tone } from "../../model/contract.ts";
 import { el } from "../../ui/dom.ts";
 import type { Appearance, Panel, Scene } from "../picture.ts";
-import { getOrder, getRole, shortenOrder, getWork } from "./work.ts";
+import { getOrder, getRole, getTotals, shortenOrder, getWork } from "./work.ts";
 
 const STEPS = [
   { service: "inventory", action: "reserve", done: "reserved", refused: "outOfStock", refusal: "sold out", undo: "release", undone: "released" },
@@ -177,18 +177,19 @@ function drawRow(stops: readonly Stop[], back: boolean): HTMLElement {
   return el("tr", { class: back ? "back" : "forth" }, ...cells);
 }
 
-export function getPanel({ memory: { sagas }, atMs }: ShopScene): Panel | undefined {
-  if (!sagas.followed) return undefined;
-  const { order, item } = sagas.followed.trace;
+export function getPanel(scene: ShopScene): Panel | undefined {
+  const { memory: { sagas }, atMs } = scene;
+  const stuck = getTotals(scene).openOrders.reduce((sum, [lastReportMs, count]) => sum + (atMs - lastReportMs > STUCK_MS ? count : 0), 0);
+  const trace = sagas.followed?.trace;
+  if (!trace && !stuck) return undefined;
   const stops = listReachedStops(sagas, atMs);
-  const stuck = [...sagas.traces.values()].filter((trace) => isStuck(trace, atMs)).length;
   const note = stuck ? `${stuck} ${stuck === 1 ? "order is" : "orders are"} standing still.` : "Steps go to the right, compensations back to the left.";
   return {
-    key: JSON.stringify([order, stops, stuck]),
+    key: JSON.stringify([trace?.order, stops, stuck]),
     draw: () => [el(
       "section", { class: "saga" },
-      el("h3", {}, `Order ${shortenOrder(order)}${item && ` (${item})`}, in slow motion`),
-      el("table", {}, el("tr", {}, ...COLUMNS.map((service) => el("th", { scope: "col" }, service))), drawRow(stops, false), drawRow(stops, true)),
+      el("h3", {}, trace ? `Order ${shortenOrder(trace.order)}${trace.item && ` (${trace.item})`}, in slow motion` : "Orders"),
+      trace && el("table", {}, el("tr", {}, ...COLUMNS.map((service) => el("th", { scope: "col" }, service))), drawRow(stops, false), drawRow(stops, true)),
       el("p", { class: stuck > 0 && "stuck" }, note),
     )],
   };

@@ -1,15 +1,31 @@
 /** The summaries that a shop's members send once a second: `Work` in workloads/faultlab/contract/facts/shop.py. */
 
+import { WHOLE_SYSTEM } from "../../model/contract.ts";
 import type { Mark } from "../../model/contract.ts";
+import type { Scene } from "../picture.ts";
 
 export interface Work {
   steps?: [order: string, item: string, result: string][];
   skipped?: number;
-  published?: Record<string, number>;
-  taken?: number;
-  offset?: number;
-  keepsUp?: boolean;
 }
+
+export interface Consumer {
+  /** The next offset on a log; on a queue the number of messages that it took. */
+  position: number;
+  /** When it said that no message was waiting; 0 if its latest summary did not. */
+  keptUpMs?: number;
+  /** A new process that reads the log from its start. */
+  rereads?: boolean;
+}
+
+/** What the operator has added up: `ShopTally`. */
+interface Totals {
+  /** Each role's log or queue. `end` is the position of the last message, counted as its consumers count. */
+  sources: Record<string, { end: number; consumers: Record<string, Consumer> }>;
+  openOrders: [lastReportMs: number, count: number][];
+}
+
+export const getTotals = ({ reported }: Scene<unknown>): Totals => ({ sources: {}, openOrders: [], ...reported[WHOLE_SYSTEM]?.picture });
 
 export const SERVICES = ["orders", "inventory", "payments", "shipping"];
 

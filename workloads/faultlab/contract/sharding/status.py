@@ -1,6 +1,6 @@
 """What a ShardedStore node serves at `GET /status`."""
 
-from typing import Literal
+from typing import Any, Literal
 
 import msgspec
 
@@ -117,6 +117,8 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     """Whether `POST /settings` may have the nodes' locations; False from a node of an older image."""
     applied: dict[str, int] = msgspec.field(default_factory=dict)
     """The applied index of each Raft group on this node, by the group's number."""
+    shows: dict[str, Any] = msgspec.field(default_factory=dict)
+    """With consistent hashing, `picture.ring` has the ranges that each node leads, in hex, for the page."""
 
     def positions(self) -> dict[str, int]:
         """Returns the index that the node has applied in each group's log, by a description of that log."""

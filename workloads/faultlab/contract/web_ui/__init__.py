@@ -418,6 +418,8 @@ class LogEnds(Document, frozen=True):
     """Whatever else its system's diagram draws: a hosted protocol's `status_fields["picture"]`."""
 
 
+WHOLE_SYSTEM = "(system)"
+"""In place of a member's name in `Tick.logs`: its `picture` has the totals that the operator adds up."""
 REPLICA_FIELDS = ("keys", "behind", "hints")
 """The fields of `LogEnds` that a hosted protocol may report in its status."""
 REPLICA_STATE = "ReplicaState"

@@ -112,6 +112,7 @@ class ShardNode:
     ) -> None:
         """Starts the groups in the node's log. Raises StorageError or BadState if its data is damaged."""
         self._config = config
+        self.has_ring = config.partitioning.type == "consistentHash"
         self._name = name
         self._host = host
         self._emitter = emitter

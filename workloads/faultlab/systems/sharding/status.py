@@ -62,6 +62,8 @@ def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> S
     if current is None:
         return status
     now_s = node.now_s()
+    if node.has_ring and leader == name:
+        status.shows["picture"] = {"ring": _build_ring(current, node.loads.get_leaders(now_s))}
     return replace(
         status,
         shards=_build_shard_statuses(current, node.loads, now_s),
@@ -76,6 +78,16 @@ def build_status(node: ShardNode, cluster: str, name: str, started_at: str) -> S
         decisions=tuple(node.rebalancer.decisions),
         rules=_build_rule_statuses(current, node.rebalancer),
     )
+
+
+def _build_ring(current: ShardMap, leaders: dict[ShardId, str]) -> dict[str, list[tuple[str, str | None]]]:
+    """Returns the ranges in hex that each node leads, or has the only copy of."""
+    ring: dict[str, list[tuple[str, str | None]]] = {}
+    for shard, placement in current.shards.items():
+        if owner := placement.nodes[0] if len(placement.nodes) == 1 else leaders.get(shard):
+            ranges = [(start.hex(), end.hex() if end else None) for start, end in current.ranges_of(shard)]
+            ring.setdefault(owner, []).extend(ranges)
+    return ring
 
 
 def _build_rule_statuses(current: ShardMap, rebalancer: Rebalancer) -> tuple[RuleStatus, ...]:

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from faultlab.contract.facts.shop import Progress, Work
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberEvent
 from faultlab_operator.common.times import format_time
@@ -196,15 +197,27 @@ async def test_after_a_reload_the_page_shows_the_totals_of_the_status_and_a_stop
     await read(chromium, ".clients .role", "stopped")
 
 
-async def test_a_picture_that_counts_events_says_so_if_its_system_is_older_than_the_page_knows(
+async def test_a_page_that_gets_no_past_event_shows_the_shops_totals(
     lab: Lab, operator: Operator, chromium: Browser
 ) -> None:
-    now = lab.services.clock.now()
-    for name, created in (("old", now - timedelta(hours=1)), ("new", now + timedelta(hours=1))):
-        metadata = {"name": name, "namespace": "lab", "uid": name, "creationTimestamp": format_time(created)}
-        lab.cache.put({"kind": "OrderProcessing", "metadata": metadata, "spec": {"transactions": "saga"}})
+    metadata = {"name": "shop", "namespace": "lab", "uid": "s"}
+    spec = {"transactions": "saga", "messages": "queue"}
+    lab.cache.put({"kind": "OrderProcessing", "metadata": metadata, "spec": spec})
     await operator.start()
     await chromium.open(operator.url)
-    for name, warns in (("old", True), ("new", False)):
-        text = await chromium.until(f"document.querySelector('[aria-label=\"{name} in lab\"]')?.innerText")
-        assert ("may have missed" in text) == warns
+    await read(chromium, ".system", "shop")
+    past = format_time(lab.services.clock.now() - timedelta(minutes=20))
+    for member, work in (
+        ("shop-orders-0", Work((Progress("o1", "mug", "pending"),), published={"payments": 30})),
+        ("shop-payments-0", Work(taken=12)),
+    ):
+        lab.hub.tell(MemberEvent(1, member, "Worked", None, past, 1, "i", facts=work.as_json()))
+    await read(chromium, ".messages", "12 taken")
+
+    without_past = """window.EventSource = class extends EventSource {
+      constructor(url) { super(url.replace(/back=\\d+/, "back=0")); }
+    }"""
+    await chromium.send("Page.addScriptToEvaluateOnNewDocument", source=without_past)
+    await reload(chromium)
+    assert_mentions(await read(chromium, ".panes", "taken"), "18 waiting", "12 taken")
+    await read(chromium, ".saga .stuck", "1 order")

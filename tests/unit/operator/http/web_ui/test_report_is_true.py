@@ -225,7 +225,8 @@ async def test_a_container_that_a_kill_keeps_paused_has_not_started_again(
     await open_report(chromium, facts)
     _, _, end = facts.list_downtimes()[0]
     await read_frames(chromium, facts, [end - 1])
-    assert "started again" not in await chromium.run("document.querySelector('.replay').textContent")
+    text = await chromium.run("document.querySelector('main').textContent")
+    assert ("started again" in text, "new container" in text) == (False, True)
     # The programs needed another second to start, in which every request failed.
     (frame,) = await read_frames(chromium, facts, [end + 0.5])
     assert (frame["down"], frame["status"].partition(":")[0]) == ([], "not ready")
