@@ -37,6 +37,13 @@ test("a load that nobody reports is a gap, and not zero or the last value", () =
   assert.deepEqual(listStretches(scene, (sample) => sample.nodes.get("a")?.name), [["a", 1000, 2000], ["a", 3000, 5000], ["a", 7000, 9000]]);
 });
 
+test("a paused node serves and refuses nothing, although its last report says so", () => {
+  const pause = { type: "fault", id: "pause", atMs: 3000, system: id, makes: "paused", members: ["a"], beganMs: 3000, endedMs: 6000 };
+  const changes = [system(100, "b"), spread(500, { perSecond: 50, refusedPerSecond: 9 }), pause];
+  assert.deepEqual(listStretches(makeScene(changes, 8000), (sample) => sample.nodes.get("a")?.name), [["a", 1000, 3000], ["a", 6000, 8000]]);
+  assert.deepEqual(describeOverload(listSamples(makeScene(changes, 3100)).at(-1)), []);
+});
+
 test("a live report's rates are drawn in the second in which they were measured", () => {
   const late = [spread(2000, {}), spread(4250, { refusedPerSecond: 9 }), spread(5250, {})].map((change) => ({ ...change, lagMs: 1250 }));
   const findOverloads = (atMs) => listStretches(makeScene([system(100, "a"), ...late], atMs), (sample) => describeOverload(sample).length ? "refuses" : undefined);

@@ -212,12 +212,6 @@ def find_longest_write_gap(operations: Sequence[Operation], within: Window) -> W
     return Window(*max(overlapping, key=lambda gap: gap[1] - gap[0], default=(writes.first_write_ns,) * 2))
 
 
-def iter_write_gaps(operations: Sequence[Operation]) -> Iterator[Window]:
-    """Yields the gaps between consecutive successful writes, from the run's first write to its last."""
-    writes = compute_totals(operations)
-    return (Window(*gap) for gap in _pair_into_gaps(writes, writes.acknowledged))
-
-
 def _pair_into_gaps(writes: Totals, times: Sequence[int]) -> Iterable[tuple[int, int]]:
     """Returns the (start, end) pairs between these times, extended to the run's first and last write."""
     if writes.first_write_ns is None or writes.last_write_ns is None:

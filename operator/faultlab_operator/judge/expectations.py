@@ -103,9 +103,10 @@ def _run_measure(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:
     if entry.during:
         return _check_phase_measure(entry, findings)
     name = get_check_name(entry)
-    record = _check_measure_limit(entry, findings.measured.system_measurements[name])
+    measurements = findings.measured.system_measurements[name]
+    record = _check_measure_limit(entry, measurements)
     operations = findings.measured.run.operations
-    if record.result == "fail" and operations and SYSTEM_MEASURES[name].by.is_timed:
+    if record.result == "fail" and operations and _is_excusable(entry, measurements):
         under_load = [Window(operations[0].start, operations[-1].start)]
         if findings.starvation.disturbs(under_load):
             return findings.starvation.excuse(record, under_load, "under load")
@@ -129,9 +130,19 @@ def _check_phase_measure(entry: ExpectEntry, findings: CheckContext) -> CheckRec
         if name in system.kind.checks.decided_by(Measure)
     ]
     record = _check_measure_limit(entry, measurements)
-    if record.result == "fail" and measure.is_timed and findings.starvation.disturbs([window]):
+    if (
+        record.result == "fail"
+        and _is_excusable(entry, measurements)
+        and findings.starvation.disturbs([window])
+    ):
         return findings.starvation.excuse(record, [window], f"during {phase}")
     return record
+
+
+def _is_excusable(entry: ExpectEntry, measurements: Sequence[Measurement]) -> bool:
+    """Returns whether the measure's bound might have held on a quiet machine."""
+    minimum = max(measurement.quiet_minimum for measurement in measurements)
+    return SYSTEM_MEASURES[get_check_name(entry)].by.is_timed and minimum <= float(entry.at_most or 0)
 
 
 def _run_rule(entry: ExpectEntry, findings: CheckContext) -> CheckRecord:

@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 from faultlab.contract.run import VerdictDocument
 from faultlab.contract.summary import Summary
 from faultlab.contract.web_ui import Change
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import (
     format_duration,
     format_milliseconds,
@@ -18,7 +19,6 @@ from faultlab_operator.common.formatting import (
 )
 from faultlab_operator.common.presentation import format_recovery
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.judge.availability import iter_write_gaps
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report import charts, heat, side_by_side
 from faultlab_operator.report.embedded_replay import embed_replay
@@ -28,6 +28,7 @@ from faultlab_operator.report.service import RequestCharts
 from faultlab_operator.report.side_by_side import Row, build_rows
 from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.systems.contract import OUTAGE_MS
+from faultlab_operator.systems.outages import Attempt, iter_outages
 
 DEFAULT_LABELS: Final = ("before", "after")
 """The labels of two runs that have none of their own."""
@@ -133,7 +134,9 @@ def _format_general_numbers(judged: JudgedRun) -> dict[str, str]:
         texts["failover"] = format_milliseconds(verdict.failover_ms)
     if verdict.unavailability_ms is not None:
         texts["unavailability"] = format_milliseconds(verdict.unavailability_ms)
-    lengths = (gap.length_ns for gap in iter_write_gaps(judged.run.operations))
+    writes = (Attempt.from_operation(op) for op in judged.run.operations if op.is_write)
+    outages = iter_outages(writes, compute_totals(judged.run.operations).acknowledged)
+    lengths = (end_ns - start_ns for start_ns, end_ns in outages)
     stalled_ns = sum(length for length in lengths if length >= OUTAGE_MS * NS_PER_MS)
     texts["total time without a successful write"] = format_duration(stalled_ns)
     texts["acknowledged writes lost"] = format_number(verdict.lost_writes)

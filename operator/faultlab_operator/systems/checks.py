@@ -67,6 +67,8 @@ class Measurement(NamedTuple):
     damage: Damage | None = None
     """What to report if the number exceeds the scenario's bound."""
     figures: tuple[Figure, ...] = ()
+    quiet_minimum: float = 0.0
+    """The part of a timed number that a busy machine cannot have caused."""
 
 
 class Invariant(NamedTuple):

@@ -7,14 +7,14 @@ import re
 from binascii import crc_hqx
 from collections.abc import Iterator
 from functools import lru_cache
+from itertools import pairwise
 from statistics import fmean
 from typing import NamedTuple
 
 from . import service
-from .availability import longest_gap
 from .bounds import phase_window
 from .faults import members, reachable
-from .files import Fault, Json, Run
+from .files import Call, Fault, Json, Run
 from .rules import Values, figure, format_duration, format_time, rule, split_names
 
 
@@ -55,7 +55,27 @@ def _gap(run: Run, shard: int, fault: Fault, until: int) -> tuple[int, int]:
         for c in run.calls
         if c.is_write and slots.get(crc_hqx(c.invoke["key"].encode(), 0) % 16384) == shard
     ]
-    return longest_gap(writes, fault.start, until) if writes else (0, 0)
+    overlapping = [gap for gap in _outages(writes) if gap[1] > fault.start and gap[0] < until]
+    return max(overlapping, key=lambda gap: gap[1] - gap[0], default=(0, 0))
+
+
+def _outages(writes: list[Call]) -> Iterator[tuple[int, int]]:
+    """Yields the parts of each gap between two successes in which somebody asked.
+
+    A pause after a failure counts, unless it lasts 250 ms or more and the next write succeeds.
+    """
+    successes = sorted(write.end for write in writes if write.outcome == "ok")
+    for previous, following in pairwise([-(2**62), *successes, 2**62]):
+        asked = [write for write in writes if write.end > previous and write.start < following]
+        if not asked:
+            continue
+        first = last = max(previous, asked[0].start)
+        for write in asked:
+            if write.outcome == "ok" and write.start - last >= 250 * 10**6:
+                yield first, last
+                first = write.start
+            last = max(last, min(write.end, following))
+        yield first, last
 
 
 def _affected_by(run: Run, fault: Fault) -> Iterator[Affected]:
@@ -175,7 +195,7 @@ def _served(run: Run, start: int, end: int) -> dict[str, float]:
     """Returns each node's mean rate in the period, from the intervals in which the node measured it."""
     intervals = []
     for event in run.of_type("LoadSeen"):
-        for node, seconds, served, _, _, age in event["facts"]["intervals"]:
+        for node, seconds, served, _, _, age, *_ in event["facts"]["intervals"]:
             intervals.append((event["timeNs"] - round(age * 10**9), round(seconds * 10**9), node, served))
     previous_end: dict[str, int] = {}
     weighted: dict[str, list[tuple[float, int]]] = {}

@@ -31,7 +31,7 @@ function drawSpread(spread: Spread): (HTMLElement | false)[] {
       return cell;
     });
     const refused = node.refusedPerSecond ? `, ${formatNumber(node.refusedPerSecond)} refused` : "";
-    return el("tr", {}, el("th", { scope: "row" }, node.name, el("small", {}, `${formatNumber(node.perSecond ?? 0)} ops/s${refused}`)),
+    return el("tr", {}, el("th", { scope: "row" }, node.name, el("small", {}, node.silent ? "no report" : `${formatNumber(node.perSecond ?? 0)} ops/s${refused}`)),
       el("td", {}, el("ul", {}, ...cells)));
   });
   const hot = (spread.hotKeys ?? []).slice(0, 3).map((hotKey) => `${hotKey.key} (${Math.round(hotKey.share * 100)} %)`);

@@ -65,6 +65,8 @@ class LabWatcher:
         self._totals: dict[str, LogEnds] = {}
         self._ticked_ms = get_last_tick_end(self._now_ms())
         self._logs_checked_ms = 0
+        self._overloads: dict[Key, str] = {}
+        """The message of each system's last overload, until it is known to have ended."""
         self._spreads_due_ms = 0
         self._listening: dict[Key, Callable[[], None]] = {}
         self.alarms: Counter[str] = Counter()
@@ -157,13 +159,14 @@ class LabWatcher:
         if key.kind in _WATCHED_KINDS:
             self._changed.set()
         if before is None or after is None:
+            self._overloads.pop(key, None)
             return
         if key.kind in FAULTS:
             system = (after["spec"].get("selector") or {}).get("system")
             subject = Key(system["kind"], key.namespace, system["name"]) if system else key
             self._mark_condition(subject, before, after, RECOVERED, noteworthy="False")
         elif key.kind in SYSTEMS:
-            self._mark_condition(key, before, after, OVERLOADED, noteworthy="True")
+            self._mark_overload(key, before, after)
         elif key.kind == "LoadTest":
             self._mark_load(key, before, after)
         elif key.kind == "Scenario":
@@ -181,6 +184,16 @@ class LabWatcher:
         new = get_condition(after, kind)
         if new and (old.get("status") == noteworthy) != (new["status"] == noteworthy):
             self._add_mark(subject, new["reason"], new["message"])
+
+    def _mark_overload(self, key: Key, before: Object, after: Object) -> None:
+        """Adds a mark when an overload begins, moves to other nodes or ends. An unknown load ends none."""
+        old = get_condition(before, OVERLOADED)
+        new = get_condition(after, OVERLOADED)
+        if old.get("status") == "True":
+            self._overloads[key] = old["message"]
+        is_news = new.get("status") == "True" and new["message"] != self._overloads.get(key)
+        if is_news or (new.get("status") == "False" and self._overloads.pop(key, None)):
+            self._add_mark(key, new["reason"], new["message"])
 
     def _mark_load(self, key: Key, before: Object, after: Object) -> None:
         """Adds a mark to the journal when a standing load gets a new pod or ends, since its chart dips."""

@@ -1,12 +1,12 @@
 """Measures each shard's failover: its leader, the successor, and how long it accepted no write. Pure."""
 
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
 from typing import NamedTuple
 
 from faultlab.text import format_count, join_names, pluralize
 from faultlab_operator.common.formatting import format_duration, format_history_time
 from faultlab_operator.systems.contract import Sentence, SystemRun
+from faultlab_operator.systems.outages import iter_outages
 from faultlab_operator.systems.sharding.leaders import ShardHistory, ShardLeader
 
 
@@ -18,7 +18,7 @@ class ShardFailover(NamedTuple):
     old: ShardLeader
     new: ShardLeader | None
     gap: tuple[int, int] | None
-    """The longest time without a successful write to the shard that overlaps the wait for a new leader."""
+    """The longest outage of writes to the shard that overlaps the wait for a new leader."""
 
     @property
     def gap_ns(self) -> int:
@@ -50,20 +50,10 @@ def find_failovers(run: SystemRun) -> list[ShardFailover]:
 def _find_longest_write_gap(
     history: ShardHistory, shard: int, start_ns: int, end_ns: int
 ) -> tuple[int, int] | None:
-    """Returns the longest interval without an acknowledged write to the shard that overlaps the given one.
-
-    Returns None if the shard got no writes, or no such interval overlaps.
-    """
-    writes = history.list_write_times(shard, start_ns)
-    if not writes:
-        return None
-    done: list[int] = []
-    for write_times in writes:
-        done += write_times.acknowledged
-    first_start = min(write_times.first_start for write_times in writes)
-    last_start = max(write_times.last_start for write_times in writes)
-    marks = sorted([first_start, *done, max([last_start, *done])])
-    gaps = [(first, last) for first, last in pairwise(marks) if last > start_ns and first < end_ns]
+    """Returns the shard's longest outage that overlaps the interval; None if nobody wrote to it then."""
+    writes = history.list_writes(shard, start_ns)
+    outages = iter_outages(writes, sorted(write.end_ns for write in writes if write.is_ok))
+    gaps = [(first, last) for first, last in outages if last > start_ns and first < end_ns]
     return max(gaps, key=lambda gap: gap[1] - gap[0], default=None)
 
 

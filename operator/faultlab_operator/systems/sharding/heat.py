@@ -51,10 +51,11 @@ def trim_to_load(run: SystemRun) -> SystemRun:
     return run._replace(events=[event for event in run.events if (event.time_ns or 0) <= until_ns])
 
 
-def build_series(events: Sequence[RunEvent]) -> LoadSeries:
+def build_series(events: Sequence[RunEvent], *, is_drawn: bool = False) -> LoadSeries:
     """Returns the load over time, on the history's clock."""
     samples = with_facts(events, LoadSample)
-    return LoadSeries((event.time_ns, sample) for event, sample in samples if event.time_ns is not None)
+    timed = ((event.time_ns, sample) for event, sample in samples if event.time_ns is not None)
+    return LoadSeries(timed, is_drawn=is_drawn)
 
 
 def find_load_window(run: SystemRun) -> tuple[int, int]:
@@ -117,7 +118,7 @@ def measure_balance(run: SystemRun) -> Measurement:
 
 def build_heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     """Builds the heat map from the nodes' events; None if no node reported any load."""
-    series = build_series(events)
+    series = build_series(events, is_drawn=True)
     if not series.samples:
         return None
     seconds = series.samples[-1][0] // NS_PER_S

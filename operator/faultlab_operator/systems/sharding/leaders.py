@@ -1,13 +1,15 @@
 """Derives from the nodes' events which shard owned a key, and which node led it, at any time. Pure."""
 
 from array import array
-from dataclasses import dataclass, field
+from collections import defaultdict
 from functools import cached_property
+from itertools import batched
 from typing import NamedTuple
 
 from faultlab.contract.facts import facts_of, with_facts
 from faultlab.contract.facts.sharding import GroupLed, Handover, LoadSample, MitigationNotice
 from faultlab_operator.systems.contract import SystemRun
+from faultlab_operator.systems.outages import Attempt
 
 
 class ShardLeader(NamedTuple):
@@ -18,15 +20,6 @@ class ShardLeader(NamedTuple):
     None if only snapshots show the leader.
     """
     since_ns: int
-
-
-@dataclass(slots=True)
-class WriteTimes:
-    """Only the times of some writes, since a long run's operations do not fit in memory."""
-
-    first_start: int
-    last_start: int
-    acknowledged: array[int] = field(default_factory=lambda: array("q"))
 
 
 class ShardHistory:
@@ -87,18 +80,24 @@ class ShardHistory:
                     return new._replace(since_ns=time_ns)
         return None
 
-    def list_write_times(self, shard: int, time_ns: int) -> list[WriteTimes]:
-        """Returns the times of the whole run's writes to the tokens that the shard owned at this time."""
+    def list_writes(self, shard: int, time_ns: int) -> list[Attempt]:
+        """Returns the whole run's writes to the tokens that the shard owned at this time, by their start."""
         taken = self._list_handovers(time_ns)
-        return [times for token, times in self._writes_by_token.items() if _find_owner(taken, token) == shard]
+        writes: list[Attempt] = []
+        for token, numbers in self._writes_by_token.items():
+            if _find_owner(taken, token) == shard:
+                writes += (
+                    Attempt(start, end, ok == 1) for start, end, ok in batched(numbers, 3, strict=True)
+                )
+        return sorted(writes)
 
     def _list_handovers(self, time_ns: int) -> list[Handover]:
         """Returns the `Took` handovers up to this time, the latest first."""
         return [handover for handover, at_ns in reversed(self._handovers.items()) if at_ns <= time_ns]
 
     @cached_property
-    def _writes_by_token(self) -> dict[str, WriteTimes]:
-        """When the writes to each hex token began and were acknowledged.
+    def _writes_by_token(self) -> dict[str, array[int]]:
+        """The fields of each write's `Attempt` by hex token, since a long run's objects do not fit in memory.
 
         Empty if a mitigation stored keys under other names.
         """
@@ -117,14 +116,10 @@ class ShardHistory:
             "keys" if partitioning.get("type") == "range" else "slots",
             partitioning.get("hashFunction") or "crc16",
         )
-        by_token: dict[str, WriteTimes] = {}
+        by_token: dict[str, array[int]] = defaultdict(lambda: array("q"))
         for op in self._run.operations:
             if op.is_write and op.key is not None:
-                token = space.token_of(op.key.encode()).hex()
-                times = by_token.get(token) or by_token.setdefault(token, WriteTimes(op.start, op.start))
-                times.last_start = op.start
-                if op.outcome == "ok" and op.completed is not None:
-                    times.acknowledged.append(op.completed)
+                by_token[space.token_of(op.key.encode()).hex()].extend(Attempt.from_operation(op))
         return by_token
 
     def _get_sampled_leaders(self, time_ns: int) -> dict[int, str]:

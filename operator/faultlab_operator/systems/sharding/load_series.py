@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
-from faultlab.contract.facts.sharding import LoadInterval, LoadSample
+from faultlab.contract.facts.sharding import MAX_INTERVAL_S, LoadInterval, LoadSample
 from faultlab_operator.common.times import NS_PER_S
 
 SEAM_NS: Final = NS_PER_S // 4
@@ -21,6 +21,8 @@ class LoadDistribution(NamedTuple):
     shards: dict[str, float]
     led: dict[str, str]
     """The node that led each shard at the end of that time."""
+    keys: dict[str, float] | None = None
+    """The load of the popular keys; None if a node did not measure it."""
 
     @property
     def max_to_mean(self) -> float | None:
@@ -38,10 +40,16 @@ class _Span(NamedTuple):
 class LoadSeries:
     """The samples of a run, each with the time of its event in nanoseconds, on any one clock."""
 
-    def __init__(self, samples: Iterable[tuple[int, LoadSample]]) -> None:
+    def __init__(self, samples: Iterable[tuple[int, LoadSample]], *, is_drawn: bool = False) -> None:
+        """A series that is drawn has a gap for an interval so long that it does not say when the node served.
+
+        Such an interval still belongs in a mean over several seconds.
+        """
         self.samples = sorted(samples, key=lambda sample: sample[0])
         self._spans: dict[str, list[_Span]] = defaultdict(list)
         for span in sorted(self._iter_spans(), key=lambda span: span.end_ns):
+            if is_drawn and span.interval.seconds > MAX_INTERVAL_S:
+                continue
             spans = self._spans[span.interval.node]
             follows = bool(spans) and span.start_ns < spans[-1].end_ns + SEAM_NS
             spans.append(span._replace(start_ns=spans[-1].end_ns) if follows else span)
@@ -63,6 +71,8 @@ class LoadSeries:
         nodes: dict[str, float] = defaultdict(float)
         refused: dict[str, float] = defaultdict(float)
         shards: dict[str, float] = defaultdict(float)
+        keys: dict[str, float] = defaultdict(float)
+        knows_keys = True
         for node, spans in self._spans.items():
             first = bisect_right(spans, start_ns, key=lambda span: span.end_ns)
             inside = spans[first : bisect_left(spans, end_ns, key=lambda span: span.start_ns)]
@@ -76,11 +86,15 @@ class LoadSeries:
                 refused[node] += weight * interval.refused
                 for shard, rate in interval.shards.items():
                     shards[shard] += weight * rate
+                knows_keys &= interval.keys is not None
+                for key, rate in (interval.keys or {}).items():
+                    keys[key] += weight * rate
         if not nodes:
             return None
         # A later sample could already show the result of a mitigation that began at `end_ns`.
         led = self.get_sample(end_ns - NS_PER_S).led
-        return LoadDistribution(dict(nodes), dict(refused), dict.fromkeys(led, 0.0) | shards, led)
+        shards = dict.fromkeys(led, 0.0) | shards
+        return LoadDistribution(dict(nodes), dict(refused), shards, led, dict(keys) if knows_keys else None)
 
 
 def _list_mean_intervals(sample: LoadSample) -> list[LoadInterval]:

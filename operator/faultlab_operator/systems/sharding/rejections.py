@@ -1,5 +1,6 @@
 """Measures the share of requests refused for lack of capacity. Pure."""
 
+from math import inf
 from typing import Final
 
 from faultlab.contract.summary import Damage, Figure
@@ -11,9 +12,11 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.damage import sample_onsets
-from faultlab_operator.systems.sharding.heat import WINDOW_S, find_end_ns
+from faultlab_operator.systems.sharding.heat import WINDOW_S, build_series, find_end_ns, find_load_window
 
 NO_CAPACITY: Final = "BUSY"
+QUEUE_S: Final = 0.25
+"""A node queues this much work before it refuses any."""
 
 
 def measure_refused_share(run: SystemRun) -> Measurement:
@@ -24,11 +27,15 @@ def measure_refused_share(run: SystemRun) -> Measurement:
     last = find_end_ns(run)
     if last is None:
         return Measurement(None, "the load wrote nothing, so its end time is unknown")
-    load = list(select_started_between(run.operations, last - WINDOW_S * NS_PER_S + 1, last + 1))
+    first = last - WINDOW_S * NS_PER_S
+    load = list(select_started_between(run.operations, first + 1, last + 1))
     if not load:
         return Measurement(None, f"no operation began in the last {WINDOW_S} s")
     busy = [operation.start for operation in load if (operation.error or "").startswith(NO_CAPACITY)]
     share = len(busy) / len(load)
+    # A load that catches up after a stall sends more than its schedule has for these seconds.
+    overdue = sum(operation.due < first for operation in load)
+    inevitable = min(len(busy), _count_beyond_capacity(run, first, last)) - overdue
     clause = "operations were refused for lack of capacity"
     when = run.ending.phrase
     figure = f"refused.{run.ending.phase}" if run.ending.phase else "refusedInTheEnd"
@@ -37,4 +44,29 @@ def measure_refused_share(run: SystemRun) -> Measurement:
         f"in the last {WINDOW_S} s {len(busy):,} of {len(load):,} {clause}",
         Damage(share, "share", f"{when} {format_percent(share)} of {clause}", sample_onsets(busy)),
         (Figure(figure, f"Refused for lack of capacity {when}", share, "share", harm=True),),
+        quiet_minimum=max(inevitable, 0) / len(load),
     )
+
+
+def _count_beyond_capacity(run: SystemRun, start_ns: int, end_ns: int) -> float:
+    """Returns how many more operations reached the nodes than their capacities allow in the whole time.
+
+    A busy machine bunches operations, but does not add any. It can delay a mitigation or cause an election,
+    so nothing counts if the mitigator may act, nor does a node that has taken over a shard.
+    """
+    series = build_series(run.events)
+    load = series.measure(start_ns, end_ns)
+    if load is None:
+        return 0
+    initial = series.get_sample(find_load_window(run)[0])
+    samples = [series.get_sample(at_ns) for at_ns in range(start_ns, end_ns, NS_PER_S // 2)]
+    if any(sample.mitigator not in ("off", "observe") for sample in samples):
+        return 0
+    successors: set[str] = set()
+    for sample in samples:
+        successors.update(node for shard, node in sample.led.items() if initial.led.get(shard) != node)
+    excess = 0.0
+    for node in load.nodes.keys() - successors:
+        capacity = max(sample.capacities.get(node, inf) for sample in samples)
+        excess += max((load.nodes[node] + load.refused[node]) * WINDOW_S - capacity * (WINDOW_S + QUEUE_S), 0)
+    return excess

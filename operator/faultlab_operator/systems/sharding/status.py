@@ -60,7 +60,7 @@ def build_store_status(
     for kind, condition in (
         ("Ready", settled if is_decided_by_spec else serving),
         (SETTLED, settled),
-        (OVERLOADED, _compute_overloaded_condition(nodes)),
+        (OVERLOADED, _compute_overloaded_condition(leader)),
     ):
         conditions = set_condition(conditions, kind, *condition, generation=metadata.generation, now=now)
     ready = sum(_is_ready(views, name) for name in desired_nodes)
@@ -119,10 +119,18 @@ def _compute_serving_condition(
     return True, "AllNodesReady", f"{len(desired_nodes)} of {len(desired_nodes)} nodes are ready"
 
 
-def _compute_overloaded_condition(nodes: Sequence[NodeStatus]) -> ConditionValue:
-    """Returns a condition that is true if a node refuses at least one operation a second."""
-    overloaded = [node.name for node in nodes if (node.refused_per_second or 0) >= 1]
+def _compute_overloaded_condition(leader: ShardsStatus | None) -> tuple[bool | None, str, str]:
+    """Returns a condition that is true if a node refuses at least one operation a second.
+
+    It is false only if every node's load is known.
+    """
+    if leader is None or not leader.nodes:
+        return None, "LoadUnknown", "no node leads the directory, which collects the nodes' loads"
+    nodes = sorted(leader.nodes, key=lambda node: get_ordinal(node.name))
+    overloaded = [node.name for node in nodes if round_rate(node.refused_per_second) >= 1]
     if not overloaded:
+        if silent := [node.name for node in nodes if node.silent]:
+            return None, "LoadUnknown", f"there is no load report from {join_names(silent, limit=3)}"
         return False, "WithinCapacity", "every node is within its capacity"
     verb = pluralize(len(overloaded), "refuses", "refuse")
     return (

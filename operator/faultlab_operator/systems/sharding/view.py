@@ -102,7 +102,9 @@ def _build_mitigation(rule: Mapping[str, Any]) -> Mitigation:
 def iter_replay_views(system: str, events: Sequence[RunEvent]) -> Iterator[Spread]:
     """Yields the load distribution for each step of a past run, from its `LoadSeen` events."""
     samples = with_facts(events, LoadSample)
-    series = LoadSeries((parse_wall_ns(event.wall_time), sample) for event, sample in samples)
+    series = LoadSeries(
+        ((parse_wall_ns(event.wall_time), sample) for event, sample in samples), is_drawn=True
+    )
     if not series.samples:
         return
     first_ns = (series.samples[0][0] - NS_PER_S) // STEP_NS * STEP_NS
@@ -121,7 +123,17 @@ def iter_replay_views(system: str, events: Sequence[RunEvent]) -> Iterator[Sprea
             for name, rate in load.nodes.items()
         )
         shards = tuple(ShardLoad(name, load.led.get(name), (), rate) for name, rate in load.shards.items())
-        # The keys' shares are means over three seconds, so a later sample is centred on this step.
-        shares = series.get_sample(middle_ns + NS_PER_S).hot_keys if any(load.nodes.values()) else {}
-        hot_keys = tuple(HotKey(key, share) for key, share in shares.items())
+        hot_keys = _measure_hot_keys(series, middle_ns) if any(load.nodes.values()) else ()
         yield Spread(at_ms, system, nodes, shards, hot_keys=hot_keys, mitigator=sample.mitigator)
+
+
+def _measure_hot_keys(series: LoadSeries, at_ns: int) -> tuple[HotKey, ...]:
+    """Returns the keys' shares in the second before this time, largest first. One interval is too noisy."""
+    load = series.measure(at_ns - NS_PER_S, at_ns)
+    if load is None or load.keys is None:
+        # Only means over three seconds were recorded. A later one would show load that was yet to come.
+        shares = series.get_sample(at_ns - STEP_NS).hot_keys
+    else:
+        total = sum(load.nodes.values())
+        shares = {key: round(rate / total, 2) for key, rate in load.keys.items() if total}
+    return tuple(HotKey(key, share) for key, share in Counter(shares).most_common())

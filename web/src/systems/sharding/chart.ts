@@ -10,7 +10,7 @@ import type { Scene } from "../picture.ts";
 import { findStretches, labelAction, listActions, listSamples } from "./model.ts";
 import type { Sample } from "./model.ts";
 
-const MODES: Record<string, string> = { off: "off", observe: "only observes", act: "on" };
+const MODES: Record<string, string> = { off: "off", observe: "observes", act: "on" };
 const TICK_STEPS_S = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800];
 const MAX_TICKS = 6;
 const MAX_EXPLAINED_ACTIONS = 2;

@@ -1,7 +1,9 @@
 /** A sharded store's load over time, and what its mitigator did. Pure. */
 
 import type { Change, Mark, NodeLoad } from "../../model/contract.ts";
+import { affectsMember } from "../../model/faults.ts";
 import { formatNumber } from "../../model/format.ts";
+import { concernsSystem } from "../../model/machines.ts";
 import { applyChange } from "../../model/state.ts";
 import type { State } from "../../model/state.ts";
 import type { Scene } from "../picture.ts";
@@ -37,13 +39,18 @@ const ACTION_LABELS: Record<string, string> = {
   readReplicas: "adds read replicas", scatter: "scatters new keys",
 };
 
+/** A paused node's last report outlives it by a second or two, until the others notice. */
+const isPaused = ({ history, system }: Scene<unknown>, name: string, atMs: number): boolean => [...history.faults.values()].some((fault) =>
+  fault.makes === "paused" && (fault.beganMs ?? Infinity) <= atMs && atMs < (fault.endedMs ?? fault.endsMs ?? Infinity) && concernsSystem(fault, system) && affectsMember(fault, { name }, atMs));
+
 /** Returns the store's load in `state`. Until a report names the mitigator's mode, that comes from the spec. */
-function getSample(state: State, id: string, atMs: number): Sample {
+function getSample(scene: Scene<unknown>, state: State, atMs: number): Sample {
+  const { id } = scene.system;
   const [system, spread] = [state.systems.get(id), state.spreads.get(id)];
   const { mitigator }: Settings = system?.drawing?.settings ?? {};
   // Only the directory's leader reports the load, so without one the last report is out of date.
-  const current = system?.leader ? spread : undefined;
-  const nodes = (current?.nodes ?? []).filter((node) => !node.silent).map((node): [string, NodeLoad] => [node.name, node]);
+  const current = system?.leader && !isPaused(scene, system.leader, atMs) ? spread : undefined;
+  const nodes = (current?.nodes ?? []).filter((node) => !node.silent && !isPaused(scene, node.name, atMs)).map((node): [string, NodeLoad] => [node.name, node]);
   const hotKey = current?.hotKeys?.find(({ share }) => share >= MIN_HOT_SHARE);
   return { atMs, nodes: new Map(nodes), hotKey, knowsKeys: !!(current?.mitigator ?? current?.hotKeys), mode: spread?.mitigator ?? mitigator?.mode };
 }
@@ -52,9 +59,10 @@ function getSample(state: State, id: string, atMs: number): Sample {
 const getEffectiveMs = (change: Change): number => change.atMs - (change.type === "spread" ? change.lagMs ?? 0 : 0);
 
 /** Returns the load at the playback position, from the report that came after it, if that has arrived. */
-export function getCurrentSample({ history, state, system: { id }, atMs }: Scene<unknown>): Sample {
+export function getCurrentSample(scene: Scene<unknown>): Sample {
+  const { history, state, atMs } = scene;
   const later = [...history.getChangesBetween(atMs, atMs + MAX_LAG_MS)].filter((change) => change.type === "spread" && getEffectiveMs(change) <= atMs);
-  return getSample(later.reduce(applyChange, state), id, atMs);
+  return getSample(scene, later.reduce(applyChange, state), atMs);
 }
 
 /** Samples the load at even steps from the start of the visible range, and last at the playback position. */
@@ -66,7 +74,7 @@ export function listSamples(scene: Scene<unknown>): Sample[] {
   let past = history.getStateAt(range.fromMs);
   let nextMs = Math.floor(range.fromMs / stepMs) * stepMs;
   const sampleUntil = (untilMs: number): void => {
-    for (; nextMs < untilMs; nextMs += stepMs) samples.push(getSample(past, id, nextMs));
+    for (; nextMs < untilMs; nextMs += stepMs) samples.push(getSample(scene, past, nextMs));
   };
   for (const change of history.getChangesBetween(range.fromMs, endMs + MAX_LAG_MS)) {
     if (getEffectiveMs(change) > endMs || (change.type !== "lab" && !("id" in change && change.id === id))) continue;
@@ -74,7 +82,7 @@ export function listSamples(scene: Scene<unknown>): Sample[] {
     past = applyChange(past, change);
   }
   sampleUntil(endMs);
-  return [...samples, endMs < atMs ? getSample(past, id, endMs) : getCurrentSample(scene)];
+  return [...samples, endMs < atMs ? getSample(scene, past, endMs) : getCurrentSample(scene)];
 }
 
 /** Groups consecutive samples that have the same key, and drops those without one. A stretch lasts until the next begins. */

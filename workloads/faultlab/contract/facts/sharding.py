@@ -10,6 +10,9 @@ _MOVES: Final = ("MoveBegun", "MoveDone", "MoveCancelled")
 _HOT_SPOTS: Final = ("HotSpotFound", "HotSpotGone")
 _MITIGATIONS: Final = ("CureApplied", "CureEnded", "CureRefused")
 
+MAX_INTERVAL_S: Final = 1.0
+"""A node that takes longer to report its load was stopped or cut off, so its rates then are unknown."""
+
 
 class GroupLed(Facts, frozen=True):
     """The node leads a shard's Raft group from now on."""
@@ -40,6 +43,8 @@ class LoadInterval(msgspec.Struct, frozen=True, array_like=True):
     """What it served of each shard; a shard without load is left out."""
     age_s: float = 0.0
     """How long before the event the interval ended."""
+    keys: dict[str, float] | None = None
+    """What it served of the busiest keys; None if not measured."""
 
 
 class LoadSample(Facts, frozen=True):

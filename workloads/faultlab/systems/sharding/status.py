@@ -136,14 +136,14 @@ def _build_shard_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -
 
 def _build_node_statuses(current: ShardMap, loads: LoadSamples, now_s: float) -> tuple[NodeStatus, ...]:
     """Returns each node's shard counts, served and refused rates, capacity, and whether it is leaving."""
-    rates = {sample.node: loads.get_last_second(sample.node) for sample in loads.get_recent(now_s)}
     leaders = loads.get_leaders(now_s)
     statuses: list[NodeStatus] = []
     for name, node in current.nodes.items():
         shards_led = sum(leader == name for leader in leaders.values())
         shards_stored = sum(name in placement.nodes for placement in current.shards.values())
-        served, refused = (round(rate, 1) for rate in rates.get(name, (0.0, 0.0)))
-        silent = name not in rates
+        rates = loads.get_last_second(name, now_s)
+        served, refused = (round(rate, 1) for rate in rates or (0.0, 0.0))
+        silent = rates is None
         statuses.append(
             NodeStatus(name, shards_led, shards_stored, served, refused, node.capacity, node.leaving, silent)
         )

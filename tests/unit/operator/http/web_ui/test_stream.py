@@ -117,17 +117,19 @@ async def test_a_target_that_stays_down_and_its_return_are_marks(
         assert [mark.message for mark in marks] == ["targetdown", "targetsback"]
 
 
-async def test_an_overload_and_its_end_are_marks(page: aiohttp.ClientSession, lab: Room) -> None:
+async def test_an_overload_its_move_and_its_end_are_marks(page: aiohttp.ClientSession, lab: Room) -> None:
     async with page.get("/v1/lab/stream") as answer:
         updates = changes(answer)
         await first(updates, Lab)
-        for version, status in enumerate(("False", "False", "True", "True", "False")):
-            condition = {"type": "Overloaded", "status": status, "reason": "Load", "message": str(version)}
+        states = "False:ok Unknown:? False:ok True:a True:a Unknown:? True:a True:b Unknown:? False:relief"
+        for version, state in enumerate(states.split()):
+            status, message = state.split(":")
+            condition = {"type": "Overloaded", "status": status, "reason": "Load", "message": message}
             metadata = {"name": "hot", "namespace": "lab", "uid": "s", "resourceVersion": str(version)}
             store = {"kind": "ShardedStore", "metadata": metadata, "spec": {}}
             lab.cache.put(store | {"status": {"conditions": [condition]}})
-        marks = [await first(updates, Mark, of="ShardedStore/lab/hot") for _ in range(2)]
-        assert [mark.message for mark in marks] == ["2", "4"]
+        marks = [await first(updates, Mark, of="ShardedStore/lab/hot") for _ in range(3)]
+        assert [mark.message for mark in marks] == ["a", "b", "relief"]
 
 
 async def test_the_restart_and_the_stop_of_a_standing_load_are_marks(

@@ -32,6 +32,7 @@ class FakeStore:
         """How many more times `POST /settings` replies that the settings are not reached yet."""
         self.load = 100.0
         self.refused: dict[str, float] = {}
+        self.silent: set[str] = set()
         self.moves: tuple[MoveStatus, ...] = ()
         self.hot_keys: tuple[KeyLoad, ...] = ()
         self.decisions: tuple[DecisionStatus, ...] = ()
@@ -72,6 +73,7 @@ class FakeStore:
                     operations_per_second=self.load,
                     refused_per_second=self.refused.get(node, 0.0),
                     leaving=node not in wanted,
+                    silent=node in self.silent,
                 )
                 for node in self.known
             ),

@@ -301,6 +301,12 @@ async def test_a_store_is_overloaded_but_ready_while_a_node_refuses_operations(
     assert is_ready(lab)
 
     store.refused = {}
+    store.silent = {"demo-2"}
+    nodes[0].emit("HotSpotGone")
+    await until(lambda: get_overloaded()["status"] == "Unknown")
+    assert "demo-2" in get_overloaded()["message"]
+
+    store.silent = set()
     nodes[0].emit("HotSpotGone")
     await until(lambda: get_overloaded()["status"] == "False")
 

@@ -37,7 +37,7 @@ def test_each_shard_has_its_own_takeover_and_outage(tmp_path: Path) -> None:
     verdict = recounted(made, tmp_path)
     assert [sentence for sentence in verdict.story if "hard" in sentence][:3] == [
         Mentioning("demo-3", "shards 1 and 2"),
-        Mentioning("Shard 1:", "demo-1", "from demo-3", "at 1.5 s", "640 ms", "1.6 s", absent="moved"),
+        Mentioning("Shard 1:", "demo-1", "from demo-3", "at 1.5 s", "601 ms", "1.6 s", absent="moved"),
         Mentioning("Shard 2:", "nobody", "from demo-3", "2.0 s", "3.0 s"),
     ]
     assert_mentions(verdict.headline[1], "1 shard", "demo-3", "nobody", 1)

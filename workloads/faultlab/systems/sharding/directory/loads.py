@@ -1,12 +1,13 @@
 """The load samples of all nodes, collected by the directory's leader."""
 
 from collections import defaultdict, deque
+from collections.abc import Collection
 from itertools import chain
 from statistics import fmean
 
 import msgspec
 
-from faultlab.contract.facts.sharding import LoadInterval
+from faultlab.contract.facts.sharding import MAX_INTERVAL_S, LoadInterval
 from faultlab.contract.sharding import KeyLoad, LoadSample
 
 from ..mitigator.contract import NodeSample, ShardSample
@@ -44,20 +45,24 @@ class LoadSamples:
         interval = sample.latest or LoadInterval(sample.node, 0.5, sample.served, sample.refused, {})
         self._intervals.setdefault(sample.node, deque(maxlen=MAX_INTERVALS)).append((now_s, interval))
 
-    def list_intervals(self, since_s: float, now_s: float) -> tuple[LoadInterval, ...]:
-        """Returns the intervals that have arrived since `since_s`, each with its age.
+    def list_intervals(self, since_s: float, now_s: float, keys: Collection[str]) -> tuple[LoadInterval, ...]:
+        """Returns the intervals that have arrived since `since_s`, each with its age and only these keys.
 
         One that arrived at that very time is included: it may have come just after the previous call.
         """
-        return tuple(
-            msgspec.structs.replace(interval, age_s=round(now_s - at_s, 3))
-            for at_s, interval in chain.from_iterable(self._intervals.values())
-            if at_s >= since_s
-        )
+        intervals: list[LoadInterval] = []
+        for at_s, interval in chain.from_iterable(self._intervals.values()):
+            if at_s >= since_s:
+                rates = interval.keys and {key: rate for key, rate in interval.keys.items() if key in keys}
+                intervals.append(msgspec.structs.replace(interval, age_s=round(now_s - at_s, 3), keys=rates))
+        return tuple(intervals)
 
-    def get_last_second(self, node: str) -> tuple[float, float]:
-        """Returns the rates that a node with a sample served and refused in its last two intervals."""
-        intervals = [interval for _, interval in self._intervals[node]][-2:]
+    def get_last_second(self, node: str, now_s: float) -> tuple[float, float] | None:
+        """Returns the rates that a node served and refused in its last two intervals; None if unknown."""
+        latest = list(self._intervals.get(node, ()))[-2:]
+        intervals = [interval for _, interval in latest if interval.seconds <= MAX_INTERVAL_S]
+        if not intervals or now_s - latest[-1][0] > MAX_INTERVAL_S or intervals[-1] is not latest[-1][1]:
+            return None
         seconds = [interval.seconds for interval in intervals]
         served = fmean((interval.served for interval in intervals), seconds)
         return served, fmean((interval.refused for interval in intervals), seconds)

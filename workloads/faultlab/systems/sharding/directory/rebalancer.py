@@ -140,14 +140,15 @@ class Rebalancer:
     def _emit_loads(self, now_s: float, current: ShardMap) -> None:
         """Emits LoadSeen with the load and the busiest node, unless no load is known."""
         samples = self._loads.get_recent(now_s)
-        hot_keys = self._loads.find_hot_keys(now_s)
+        shares = {hot.key: hot.share for hot in self._loads.find_hot_keys(now_s)}
+        hot_keys = {key: round(share, 2) for key, share in shares.items() if share >= POPULAR_SHARE}
         loads = msgspec.structs.replace(
             self._loads.summarize(now_s),
             refused={sample.node: round(sample.refused, 1) for sample in samples if sample.refused},
             capacities={name: node.capacity for name, node in current.nodes.items() if node.capacity},
-            hot_keys={hot.key: round(hot.share, 2) for hot in hot_keys if hot.share >= POPULAR_SHARE},
+            hot_keys=hot_keys,
             mitigator=current.mitigation.mode,
-            intervals=self._loads.list_intervals(self._loads_emitted_s, now_s),
+            intervals=self._loads.list_intervals(self._loads_emitted_s, now_s, hot_keys),
         )
         busiest = max(loads.nodes, key=loads.nodes.__getitem__, default=None)
         if busiest is not None:

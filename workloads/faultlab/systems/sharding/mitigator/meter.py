@@ -10,7 +10,7 @@ Time is cut into slices, each from one call of `sample` to the next. The window 
 last `WINDOW_S` seconds.
 """
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable, Mapping
 from itertools import chain
 from random import Random
@@ -195,12 +195,16 @@ class Meter:
         """Returns the load of one slice alone."""
         seconds = time_slice.ended_s - time_slice.began_s
         rates = {shard: (tally.reads + tally.writes) / seconds for shard, tally in time_slice.shards.items()}
+        keys: Counter[str] = Counter()
+        for (_, key, _), count in merge_counts([time_slice.keys]).items():
+            keys[key.decode("utf-8", "replace")] += round(count)
         return LoadInterval(
             self._node,
             round(seconds, 3),
             served=round(sum(rates.values()), 1),
             refused=round(time_slice.refused / seconds, 1),
             shards={f"shard {shard}": round(rate, 1) for shard, rate in rates.items() if shard},
+            keys={key: round(count / seconds, 1) for key, count in keys.most_common(MAX_HOT_KEYS)},
         )
 
     def _find_hot_keys(self, seconds: float, min_count: float) -> dict[ShardId, tuple[KeySample, ...]]:

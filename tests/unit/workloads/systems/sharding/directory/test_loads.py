@@ -46,12 +46,14 @@ def test_the_intervals_and_the_last_second_follow_the_load_at_once_while_the_mea
         if operations == 40:
             meter.count_refusal()
         loads.add(half / 2, decode_sample(encode_sample(meter.sample(half / 2, {7: 1}))))
-    intervals = loads.list_intervals(1.5, 2.75)
+    intervals = loads.list_intervals(1.5, 2.75, ["key"])
     assert [(interval.age_s, interval.served, interval.refused) for interval in intervals] == [
         (1.25, 80, 2), (0.75, 20, 0), (0.25, 20, 0),
     ]  # fmt: skip
     assert intervals[0].shards == {"shard 7": 80}
-    assert loads.get_last_second("demo-0") == (20, 0)
+    assert [interval.keys for interval in intervals] == [{"key": 80}, {"key": 20}, {"key": 20}]
+    assert loads.list_intervals(2.5, 2.75, [])[0].keys == {}
+    assert loads.get_last_second("demo-0", 2.75) == (20, 0)
     assert loads.summarize(2.5).nodes == {"demo-0": 56}
 
 
@@ -66,4 +68,15 @@ def test_a_node_of_an_older_image_and_a_new_one_read_each_others_samples():
     assert msgspec.msgpack.decode(encode_sample(sample), type=Older).node == "demo-0"
     loads = LoadSamples()
     loads.add(1.0, decode_sample(msgspec.msgpack.encode(Older("demo-1", 30.0, 2.0, ()))))
-    assert loads.get_last_second("demo-1") == (30, 2)
+    assert loads.get_last_second("demo-1", 1.0) == (30, 2)
+
+
+def test_a_paused_node_has_no_rates_until_it_has_measured_again():
+    meter = Meter("demo-0", now_s=0.0, rng=Random(1))
+    loads = LoadSamples()
+    rates = []
+    for reported_s, asked_s in ((0.5, 1.6), (5.5, 5.6), (6.0, 6.1)):
+        meter.count(7, b"key", b"token", True, 1)
+        loads.add(reported_s, meter.sample(reported_s, {7: 1}))
+        rates.append(loads.get_last_second("demo-0", asked_s))
+    assert rates == [None, None, (2, 0)]
