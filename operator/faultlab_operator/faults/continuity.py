@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Collection
 from dataclasses import replace
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Final
 
 from faultlab.text import join_names
@@ -12,6 +12,7 @@ from faultlab_operator.common.load_pods import find_load_name, is_worker_pod_nam
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.common.workloads import abbreviate_names
 from faultlab_operator.core.cache import Cache
+from faultlab_operator.core.clock import Clock
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
@@ -25,7 +26,7 @@ from faultlab_operator.faults.impact import (
 )
 from faultlab_operator.faults.leases import Leases, NodeLease
 from faultlab_operator.faults.pods import PodLocation
-from faultlab_operator.faults.resource import LEADERSHIP_ROLES, FaultResource
+from faultlab_operator.faults.resource import LEADERSHIP_ROLES, MAX_GAPS, FaultResource, Gap
 from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.status_writer import FaultStatusWriter
 from faultlab_operator.faults.target_selection import hand_over, record_services
@@ -39,11 +40,22 @@ ESCAPE_SHARE: Final = 0.25
 MIN_ESCAPE_S: Final = 2.0
 
 
+def _open_lapse(fault: FaultResource, now: datetime) -> None:
+    """Records a lapse from the end of the last confirmed lease, unless one is going on."""
+    status = fault.status
+    last = status.lapses[-1] if status.lapses else None
+    if last is None or last.ended_at:
+        start = min(now, parse_time(status.vouched_until)) if status.vouched_until else now
+        lapse = Gap(number=last.number + 1 if last else 1, started_at=format_time(start))
+        status.lapses = [*status.lapses, lapse][-MAX_GAPS:]
+
+
 class ContinuityTracker:
     """Records in each fault's status whether its leases kept it in effect without a gap."""
 
-    def __init__(self, leases: Leases) -> None:
+    def __init__(self, leases: Leases, clock: Clock) -> None:
         self._leases = leases
+        self._clock = clock
         self._owned_faults: set[str] = set()
         """Faults that this process injected, or found in effect without a gap."""
         self._scope_at_choice: dict[str, Scope] = {}
@@ -219,6 +231,11 @@ class ContinuityTracker:
                     lease.found is None or fault.id not in lease.found for lease in nodes
                 )
         overdue = self._leases.list_overdue(fault.id)
+        if overdue or has_lapsed:
+            _open_lapse(fault, self._clock.now())
+        lapses = fault.status.lapses
+        if lapses and not lapses[-1].ended_at and not overdue and fault.id in self._owned_faults:
+            lapses[-1].ended_at = format_time(self._clock.now())
         if overdue and write.get_reason("EffectObserved") != "LeaseRanOut":
             node_names = ", ".join(lease.node for lease in overdue)
             write.condition(
@@ -244,13 +261,15 @@ class ContinuityTracker:
         An operator that comes back after the end knows that it lasted if the agents still found it, or if
         the lease that it was injected with outlasts its duration.
         """
-        if not fault.status.injected_at or fault.status.lifted or fault.status.is_true("Interrupted"):
+        if not fault.status.injected_at or fault.status.lifted:
             return
         outlasted = fault.spec.lasts.ms <= LEASE_MS
         found = all(lease.found is not None and fault.id in lease.found for lease in nodes)
         lasted = found or outlasted or fault.id in self._owned_faults
         if not lasted or self._leases.was_interrupted(fault.id):
-            await self._record_lapse(write, "it may have healed early")
+            _open_lapse(fault, self._clock.now())
+            if not fault.status.is_true("Interrupted"):
+                await self._record_lapse(write, "it may have healed early")
 
     async def note_replacement(
         self, fault: FaultResource, write: FaultStatusWriter, cache: Cache, replacing: Collection[str] = ()

@@ -109,7 +109,7 @@ class FaultReconciler:
         self._faults = FaultIndex(services.cache)
         self._access = NamespaceAccess(services)
         self._choosing = asyncio.Lock()
-        self._continuity = ContinuityTracker(self._leases)
+        self._continuity = ContinuityTracker(self._leases, services.clock)
         self._gaps = GapController(self._leases, services.clock, partial(self._probe, active=False))
         self._announced: set[tuple[str, str]] = set()
         """The (fault id, pod uid) pairs for which an Event was posted on the pod."""

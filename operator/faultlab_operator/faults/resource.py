@@ -282,7 +282,7 @@ class ServiceAt(Model):
 
 
 class Gap(Model):
-    """A period in which the fault was lifted on purpose: it was paused, or it flaps."""
+    """A period in which the fault was not in effect."""
 
     number: int = Field(description="Counts from 1.")
     started_at: Time = Field(description="When the fault was lifted.")
@@ -358,6 +358,12 @@ class FaultStatus(_OrderedModel, Status):
     healed_at: Time | None = Field(default=None, description="All nodes have removed it.")
     heal_verified_at: Time | None = Field(default=None, description="Measurements confirmed the heal.")
     gaps: list[Gap] = Field(default_factory=list, max_length=MAX_GAPS, description="The latest gaps.")
+    lapses: list[Gap] = Field(
+        default_factory=list,
+        max_length=MAX_GAPS,
+        description="The latest gaps that nobody asked for, because the lease ran out. Each starts when the "
+        "last recorded lease ended, which may be 2 s before the fault did.",
+    )
     round: int | None = Field(default=None, description="With schedule or repeat: the round, from 1.")
     round_started_at: Time | None = Field(default=None, description="When the current round began.")
     next_at: Time | None = Field(default=None, description="When the next round begins.")

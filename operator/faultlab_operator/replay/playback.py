@@ -46,6 +46,7 @@ from faultlab_operator.replay.view_model import (
     add_verdict,
     build_bundle_documents,
     build_edge_documents,
+    build_gap_documents,
     describe_expectations,
     describe_intended_anomalies,
     format_expectation,
@@ -238,7 +239,7 @@ def iter_fault_documents(run: RecordedRun, fault: FaultRecord) -> Iterator[Fault
 def _iter_later_steps(fault: FaultRecord) -> Iterator[tuple[str | None, str, str | None]]:
     """Yields each step after the onset: its time if it happened, the new phase, and the time's field."""
     yield fault.observed_at, "standing", "observed_ms"
-    for gap in fault.gaps:
+    for gap in sorted((*fault.gaps, *fault.lapses), key=lambda gap: gap.started_at):
         yield gap.started_at, "waiting", None
         yield gap.ended_at, "standing", None
     yield fault.healed_at, "healing", "ended_ms"
@@ -268,6 +269,7 @@ def _build_base_fault_document(run: RecordedRun, fault: FaultRecord, parsed: Fau
         timing=describe_failpoint(fault.when, fault.nth) if fault.when else "",
         nodes=fault.nodes,
         title=_find_title(record, fault),
+        gaps=build_gap_documents(fault),
     )
 
 

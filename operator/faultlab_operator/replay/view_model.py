@@ -8,16 +8,27 @@ import msgspec
 from pydantic import ValidationError
 
 from faultlab.contract.facts.common import Machine
-from faultlab.contract.run import CutEdge, MemberView, VerdictDocument, find_leader
-from faultlab.contract.web_ui import REPLICA_FIELDS, Bundle, CheckResult, Edge, Member, Run, System, Tile
+from faultlab.contract.run import CutEdge, FaultRecord, MemberView, VerdictDocument, find_leader
+from faultlab.contract.web_ui import (
+    REPLICA_FIELDS,
+    BandGap,
+    Bundle,
+    CheckResult,
+    Edge,
+    Member,
+    Run,
+    System,
+    Tile,
+)
 from faultlab.contract.web_ui.drawing import Drawing
 from faultlab.masking.manifests import omit_user_code
 from faultlab_operator.common.edges import MAX_LISTED, group_sources_by_target
 from faultlab_operator.common.formatting import format_quantity
-from faultlab_operator.common.presentation import get_check_state
+from faultlab_operator.common.presentation import describe_settings, get_check_state
+from faultlab_operator.common.times import parse_unix_ms
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.resource import FaultResource
+from faultlab_operator.faults.resource import FaultResource, FaultStatus
 from faultlab_operator.judge.check_registry import EXPECTED_ANOMALY, find_check_for_anomaly, get_declaration
 from faultlab_operator.judge.expectations import format_record_name
 from faultlab_operator.judge.figures.bounds import describe_bounds
@@ -181,6 +192,16 @@ def _group_into_bundles(edges: Sequence[CutEdge], state: Literal["cut", "slow"])
     return [Bundle(tuple(sorted(sources)), tuple(sorted(group)), state) for sources, group in targets.items()]
 
 
+def build_gap_documents(fault: FaultStatus | FaultRecord) -> tuple[BandGap, ...]:
+    """Returns the periods in which the fault was lifted or had lapsed."""
+    documents: list[BandGap] = []
+    for gaps, lapsed in ((fault.gaps, False), (fault.lapses, True)):
+        documents += [
+            BandGap(parse_unix_ms(gap.started_at) or 0, parse_unix_ms(gap.ended_at), lapsed) for gap in gaps
+        ]
+    return tuple(documents)
+
+
 def get_fault_effect(fault: FaultResource) -> str | None:
     """Returns the fault's effect on a member, from `FaultKind.makes`."""
     effect: str | None = FAULTS[fault.kind_name].makes(fault)
@@ -199,7 +220,13 @@ def add_verdict(run: Run, verdict: VerdictDocument) -> Run:
         for check in verdict.checks
     )
     return msgspec.structs.replace(
-        run, checks=checks, lesson=summary, tiles=tiles, story=verdict.story, headline=verdict.headline
+        run,
+        checks=checks,
+        lesson=summary,
+        tiles=tiles,
+        story=verdict.story,
+        headline=verdict.headline,
+        run_with=describe_settings(summary),
     )
 
 

@@ -218,13 +218,18 @@ def build_time_axis(run: RecordedRun, buckets: Buckets) -> TimeAxis:
     bands: list[Band] = []
     marks: list[Mark] = []
     record = run.record
+
+    def to_s(wall_time: str | None) -> float:
+        """Returns the place on the axis, which is its end for what has not happened."""
+        return end if wall_time is None else to_history_ns(record, wall_time) / NS_PER_S
+
     if record.load_started_at is not None:
         for fault in record.faults:
             if fault.onset is None:
                 continue
-            healed = None if fault.healed_at is None else to_history_ns(record, fault.healed_at) / NS_PER_S
+            gaps = tuple((to_s(gap.started_at), to_s(gap.ended_at)) for gap in (*fault.gaps, *fault.lapses))
             label = _format_band_label(fault, record)
-            bands.append(Band(to_history_ns(record, fault.onset) / NS_PER_S, healed or end, label))
+            bands.append(Band(to_s(fault.onset), to_s(fault.healed_at), label, gaps))
         marks = [Mark(phase.window.start_ns / NS_PER_S, f"phase {phase.name}") for phase in find_phases(run)]
         marks += [
             Mark(event.time_ns / NS_PER_S, _describe_election(event, record))
@@ -274,17 +279,10 @@ def draw_role_lanes(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     )
     for fault, band in faults_and_bands:
         reachability = compute_reachability(fault, run.record)
-        flaps: list[str] = []
-        for gap in fault.gaps:
-            flaps.extend(filter(None, (gap.started_at, gap.ended_at)))
-        edges = [
-            band.start_s,
-            *(to_history_ns(run.record, wall_time) / NS_PER_S for wall_time in flaps),
-            band.end_s,
-        ]
+        periods = [(part.start_s, part.end_s) for part in band.split_at_gaps()]
         for member in reachability.members:
             if not reachability.can_lead(member):
-                cut_off.setdefault(member, []).extend(zip(edges[::2], edges[1::2], strict=False))
+                cut_off.setdefault(member, []).extend(periods)
     down: dict[str, list[tuple[float, float]]] = {}
     zero_ms = parse_unix_ms(run.record.load_started_at) or 0
     for member, from_ms, until_ms, state in find_outages(run.record, run.events):

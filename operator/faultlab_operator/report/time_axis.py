@@ -1,8 +1,9 @@
 """The parts common to all time charts: the time axis, the fault's band, the lines of leader changes."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import wraps
+from itertools import chain
 from textwrap import shorten, wrap
 from typing import Any, NamedTuple
 
@@ -42,6 +43,18 @@ class Band:
     start_s: float
     end_s: float
     label: str
+    gaps_s: tuple[tuple[float, float], ...] = ()
+    """From when until when it was not in effect."""
+
+    def split_at_gaps(self) -> list[Band]:
+        """Returns a band for each period in which the fault was in effect."""
+        bands: list[Band] = []
+        start_s = self.start_s
+        for from_s, until_s in (*sorted(self.gaps_s), (self.end_s, self.end_s)):
+            if start_s < from_s:
+                bands.append(Band(start_s, from_s, self.label))
+            start_s = max(start_s, until_s)
+        return bands
 
 
 @dataclass(frozen=True)
@@ -211,10 +224,10 @@ class _Label(NamedTuple):
     """Where the text ends, if there is no room for it to begin with its band."""
 
 
-def _find_visible_spans(time_axis: TimeAxis) -> list[_Span]:
+def _find_visible_spans(time_axis: TimeAxis, bands: Iterable[Band]) -> list[_Span]:
     """Returns the left and right x and the label of each fault's band, clipped to the axis and sorted."""
     spans: list[_Span] = []
-    for band in time_axis.bands:
+    for band in bands:
         start_s, end_s = max(band.start_s, time_axis.start_s), min(band.end_s, time_axis.end_s)
         if start_s < end_s:
             spans.append(_Span(time_axis.x(start_s), time_axis.x(end_s), band.label))
@@ -223,6 +236,7 @@ def _find_visible_spans(time_axis: TimeAxis) -> list[_Span]:
 
 def _draw_bands(time_axis: TimeAxis, bottom: float) -> list[Markup]:
     """Returns a rectangle for each visible fault, with the fault's label as its tooltip."""
+    bands = chain.from_iterable(band.split_at_gaps() for band in time_axis.bands)
     return [
         element(
             "rect",
@@ -233,7 +247,7 @@ def _draw_bands(time_axis: TimeAxis, bottom: float) -> list[Markup]:
             width=right - left,
             height=bottom - TOP,
         )
-        for left, right, label in _find_visible_spans(time_axis)
+        for left, right, label in _find_visible_spans(time_axis, bands)
     ]
 
 
@@ -244,7 +258,7 @@ def _lay_out_labels(time_axis: TimeAxis) -> list[_Label]:
     """
     labels: list[_Label] = []
     free_from = [UNIT_WIDTH] + [0.0] * (BAND_ROWS - 1)
-    for span in _find_visible_spans(time_axis):
+    for span in _find_visible_spans(time_axis, time_axis.bands):
         letters = min(MAX_LABEL, int(time_axis.width / LETTER_WIDTH))
         text = shorten(span.label, letters, placeholder=" …", break_on_hyphens=False)
         width = LETTER_WIDTH * len(text)

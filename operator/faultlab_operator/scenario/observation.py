@@ -236,6 +236,7 @@ def _build_record(fault: FaultResource) -> FaultRecord:
         measured=status.measured or "",
         power_failures=fault.power_failures,
         gaps=tuple(FaultGap(gap.number, gap.started_at, gap.ended_at) for gap in status.gaps),
+        lapses=tuple(FaultGap(gap.number, gap.started_at, gap.ended_at) for gap in status.lapses),
         leader=status.leader_at_injection,
         spec=fault.spec.wire(),
         containers=status.container_names,

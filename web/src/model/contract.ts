@@ -85,6 +85,12 @@ export interface Bundle {
   state?: "cut" | "slow";
 }
 
+export interface BandGap {
+  beganMs: number;
+  endedMs?: number;
+  lapsed?: boolean;
+}
+
 export interface Fault extends Timestamped {
   type: "fault";
   kind: string;
@@ -98,6 +104,7 @@ export interface Fault extends Timestamped {
   nodes?: string[];
   onsets?: { member: string; beganMs: number }[];
   timing?: string;
+  gaps?: BandGap[];
   beganMs?: number;
   observedMs?: number;
   endsMs?: number;
@@ -126,7 +133,6 @@ export interface Summary {
   title: string;
   tone: "held" | "shown" | "prevented" | "broken" | "unproven";
   happened: string;
-  settings?: string[];
   cause?: string;
   remarks?: string[];
   why?: string;
@@ -164,6 +170,7 @@ export interface Run extends Timestamped {
   intended?: Record<string, string>;
   lesson?: Summary;
   tiles?: Tile[];
+  runWith?: string;
   systems?: string[];
   files?: Record<string, number>;
 }

@@ -31,6 +31,14 @@ function makeFaultMarks(fault: Fault, state: State): Mark[] {
   const description = describeFault(fault, state.systems.get(of ?? ""));
   const marks: Mark[] = [];
   if (beganMs !== undefined) marks.push({ type: "mark", atMs: beganMs, of, event: "FaultBegan", message: `Fault: ${description}` });
+  for (const gap of fault.gaps ?? []) {
+    if (gap.beganMs >= (endedMs ?? Infinity)) break;
+    const why = gap.lapsed ? "was interrupted, because its lease was not renewed" : "was lifted";
+    marks.push({ type: "mark", atMs: gap.beganMs, of, event: "FaultEnded", message: `The fault “${description}” ${why}` });
+    if (gap.endedMs !== undefined && gap.endedMs < (endedMs ?? Infinity)) {
+      marks.push({ type: "mark", atMs: gap.endedMs, of, event: "FaultBegan", message: `Fault again: ${description}` });
+    }
+  }
   if (endedMs !== undefined) marks.push({ type: "mark", atMs: endedMs, of, event: "FaultEnded", message: describeHeal(fault, state.systems.get(of ?? "")) });
   return marks;
 }

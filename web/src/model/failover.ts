@@ -67,7 +67,7 @@ export function computeOffered(history: History, seconds: readonly number[]): (n
 
 /** Returns the labels of the faults and notable events between two times, in the order of time. */
 export function listLabels(history: History, system: System | undefined, fromMs: number, endMs: number): Label[] {
-  const faults = [...history.faults.values()].flatMap((fault): Label[] => {
+  const faults = history.listBands().flatMap((fault): Label[] => {
     const { beganMs = 0, endedMs } = fault;
     const toMs = endedMs ?? Math.min(endMs, fault.endsMs ?? endMs);
     const length = endedMs !== undefined && endedMs - beganMs >= SECOND_MS ? ` for ${formatDuration(endedMs - beganMs)}` : "";

@@ -5,8 +5,25 @@ import { getEdges, makeEdgeKey } from "./geometry.ts";
 import { humanize } from "./format.ts";
 import { describeByWorkload } from "./workloads.ts";
 
-/** `among`: the system as it was when the fault began. Members may have come and gone since. */
-export type PastFault = Fault & { among?: System };
+export interface PastFault extends Fault {
+  /** The system as it was when the fault began. Members may have come and gone since. */
+  among?: System;
+  /** Whether the fault ended because its system was deleted. */
+  lostSystem?: boolean;
+}
+
+/** Returns a copy of the fault for each period in which it was in effect. */
+export function splitAtGaps(fault: PastFault): PastFault[] {
+  if (!fault.gaps?.length) return [fault];
+  const bands: PastFault[] = [];
+  const endMs = fault.endedMs ?? Infinity;
+  let beganMs = fault.beganMs ?? 0;
+  for (const gap of fault.gaps) {
+    if (gap.beganMs > beganMs && beganMs < endMs) bands.push({ ...fault, beganMs, endedMs: Math.min(gap.beganMs, endMs) });
+    beganMs = Math.max(beganMs, gap.endedMs ?? Infinity);
+  }
+  return beganMs < endMs ? [...bands, { ...fault, beganMs }] : bands;
+}
 
 /** A fault's own description is replaced by a shorter one if it has more characters than this. */
 const MAX_DESCRIPTION_LENGTH = 100;
@@ -75,6 +92,7 @@ export function describeFault(fault: PastFault, currentSystem?: System): string 
 /** Describes the end of a fault, in words that cannot be mistaken for its beginning. */
 export function describeHeal(fault: PastFault, currentSystem?: System): string {
   const { members = [], makes = "", kind, nodes } = fault;
+  if (fault.lostSystem) return `The ${humanize(kind)} no longer acts: its system was deleted`;
   if (nodes && makes) return `Healed: ${formatMachines(nodes)} no longer ${makes}`;
   const subject = formatNames(members, fault.among ?? currentSystem);
   const verb = members.length > 1 ? "are" : "is";

@@ -4,6 +4,7 @@ import { trackOverlaps } from "./clashes.ts";
 import type { Overlap } from "./clashes.ts";
 import { TICK_MS } from "./contract.ts";
 import type { Change, Fault, Holds, Load, Mark, Slice, System } from "./contract.ts";
+import { splitAtGaps } from "./faults.ts";
 import type { PastFault } from "./faults.ts";
 import { formatDuration } from "./format.ts";
 import { LockLog } from "./lock-log.ts";
@@ -135,6 +136,11 @@ export class History {
     for (const change of [...older, ...recorded]) this.record(change);
   }
 
+  /** Returns the faults as they are drawn: one band for each period in which a fault was in effect. */
+  listBands(): PastFault[] {
+    return [...this.faults.values()].flatMap(splitAtGaps);
+  }
+
   getStateAt(ms: number): State {
     if (ms >= this.lastMs) return this.latest;
     const block = this.#blocks.findLast((block) => block.firstMs <= ms);
@@ -204,6 +210,7 @@ export class History {
   /** Updates the lanes, faults, marks and slices that the timeline draws. */
   #index(change: Change, before: State): void {
     this.overlaps = trackOverlaps(this.overlaps, change);
+    for (const { id } of findEndedSystems(before, change)) this.#endFaultsOf(id, this.latest.goneMs.get(id) ?? change.atMs);
     if (change.type === "lab") {
       const present = new Set(change.isGap ? [] : change.systems?.map((system) => system.id));
       for (const [key, spans] of this.lanes) if (!present.has(key.slice(0, key.indexOf(" ")))) closeLastSpan(spans, change.atMs);
@@ -238,6 +245,14 @@ export class History {
     }
   }
 
+  /** The resource of a fault outlives its system, but has nothing left to act on. A fault on machines does. */
+  #endFaultsOf(system: string, endedMs: number): void {
+    for (const [key, fault] of this.faults) {
+      const wasActive = (fault.endedMs ?? fault.endsMs ?? Infinity) > endedMs;
+      if (fault.system === system && !fault.nodes && wasActive) this.faults.set(key, { ...fault, endedMs, lostSystem: true });
+    }
+  }
+
   #indexHolds({ id, timeline }: Holds): void {
     const log = this.locks.get(id) ?? new LockLog();
     this.locks.set(id, log);
@@ -247,8 +262,13 @@ export class History {
   #indexFault(fault: Fault): void {
     if (fault.beganMs === undefined) return;
     const key = `${fault.id} ${fault.beganMs}`;
-    const among = this.faults.get(key)?.among ?? this.systems.get(fault.system ?? "");
-    this.faults.set(key, among ? { ...fault, among } : fault);
+    const known = this.faults.get(key);
+    if (known?.lostSystem && (fault.endedMs ?? Infinity) > (known.endedMs ?? 0)) return;
+    const among = known?.among ?? this.systems.get(fault.system ?? "");
+    // A status has only the latest gaps.
+    const gapsByStart = new Map([...(known?.gaps ?? []), ...(fault.gaps ?? [])].map((gap) => [gap.beganMs, gap]));
+    const gaps = [...gapsByStart.values()].sort((a, b) => a.beganMs - b.beganMs);
+    this.faults.set(key, { ...fault, ...(among && { among }), ...(gaps.length > 0 && { gaps }) });
   }
 
   #indexSystem(system: System): void {

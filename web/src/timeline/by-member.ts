@@ -61,7 +61,7 @@ export class OperationsByMember {
     const x = (ms: number): number => gutter + ((ms - player.fromMs) * (width - gutter)) / player.widthMs;
 
     context.fillStyle = colours.band;
-    for (const fault of history.faults.values()) {
+    for (const fault of history.listBands()) {
       const [left, right] = [Math.max(gutter, x(fault.beganMs ?? 0)), Math.min(width, x(getFaultEndMs(fault, endMs)))];
       if (right > left) context.fillRect(left, 0, right - left, height);
     }

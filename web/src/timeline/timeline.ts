@@ -189,7 +189,7 @@ export class Timeline {
     return {
       fromMs, toMs, endMs, lanes, labels: (fault) => [this.#describeFault(fault), ...getShortLabels(fault, history.systems.get(fault.system ?? ""))],
       phases: findCurrentRun(history.latest)?.phases ?? [],
-      faults: [...history.faults.values()].filter((fault) => (fault.endedMs ?? Infinity) >= sinceMs && (!this.#selectedSystem || !fault.system || !!fault.nodes || ids.has(fault.system))),
+      faults: history.listBands().filter((fault) => (fault.endedMs ?? Infinity) >= sinceMs && (!this.#selectedSystem || !fault.system || !!fault.nodes || ids.has(fault.system))),
       marks: history.marks.filter((mark) => mark.atMs >= firstMs && mark.atMs <= toMs
         && (!this.#selectedSystem || !history.systems.has(mark.of ?? "") || mark.of === this.#selectedSystem)),
     };
@@ -325,7 +325,7 @@ export class Timeline {
     const rates = this.history.computeRates(from, from, TICK_MS, this.#getLoadIds());
     const toleranceMs = this.player.widthMs / 120;
     const marks = this.history.marks.filter((mark) => Math.abs(mark.atMs - ms) < toleranceMs && mark.weight !== "detail").slice(0, 4);
-    const faults = [...this.history.faults.values()].filter(
+    const faults = this.history.listBands().filter(
       (fault) => (fault.beganMs ?? 0) <= ms && getFaultEndMs(fault, this.getEndMs()) >= ms,
     );
     const state = this.history.getStateAt(ms);

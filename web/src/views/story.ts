@@ -83,7 +83,7 @@ export class Story {
     const links = Object.keys(run.files ?? {}).sort((a, b) => Number(b === "report.html") - Number(a === "report.html"))
       .map((name) => el("a", { href: `v1/runs/${encodeURIComponent(run.id)}/artifacts/${encodeURIComponent(name)}` }, name));
     const reasons = (run.reasons ?? []).map((text) => el("p", { class: "reason" }, text));
-    const summary = run.lesson ? [drawSummary(run.lesson, run.tiles)] : [];
+    const summary = run.lesson ? [drawSummary(run.lesson, run.tiles, run.runWith)] : [];
     const children = [
       el("header", {}, el("h2", {}, run.title || run.name, this.showsNamespaces && el("small", {}, ` in ${run.namespace}`)),
         run.verdict ? drawVerdictBadge(run.verdict, run.lesson) : el("strong", { class: "verdict" }, humanize(run.phase ?? "")),

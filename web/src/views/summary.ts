@@ -13,10 +13,10 @@ export const drawVerdictBadge = (verdict: string, summary?: Summary): HTMLElemen
 
 const drawRemedy = ({ title, command: line }: Remedy): HTMLElement => el("li", {}, title, drawLabCommand(line));
 
-export function drawSummary({ tone, happened, settings = [], cause, remarks = [], why, remedies = [], noRemedy }: Summary, tiles: readonly Tile[] = []): HTMLElement {
+export function drawSummary({ tone, happened, cause, remarks = [], why, remedies = [], noRemedy }: Summary, tiles: readonly Tile[] = [], runWith?: string): HTMLElement {
   return el("div", { class: `run-lesson is-${tone}` },
     el("p", { class: "happened" }, happened),
-    settings.length > 0 && el("p", {}, `Run with ${settings.map((setting) => `--set ${setting}`).join(" ")}`),
+    runWith && el("p", {}, runWith),
     cause && el("p", {}, cause),
     ...remarks.map((text) => el("p", {}, text)),
     why && el("p", { class: "why" }, why),

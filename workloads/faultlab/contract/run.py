@@ -139,7 +139,7 @@ class OperationCounts(msgspec.Struct, frozen=True):
 
 
 class FaultGap(msgspec.Struct, frozen=True, rename="camel"):
-    """A period in which a fault was lifted on purpose."""
+    """A period in which a fault was not in effect."""
 
     number: int
     started_at: str
@@ -219,6 +219,8 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     """When the window for an outside fault opened. The other times are those of the observed effect."""
     closed_at: str | None = None
     """When that window closed. The effect may last longer."""
+    lapses: tuple[FaultGap, ...] = ()
+    """The latest gaps in which its lease had run out."""
 
     @property
     def may_kill(self) -> bool:

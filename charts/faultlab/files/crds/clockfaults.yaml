@@ -687,8 +687,32 @@ spec:
                 default: []
                 description: The latest gaps.
                 items:
-                  description: 'A period in which the fault was lifted on purpose: it was paused, or it
-                    flaps.'
+                  description: A period in which the fault was not in effect.
+                  properties:
+                    number:
+                      description: Counts from 1.
+                      type: integer
+                      format: int64
+                    startedAt:
+                      description: When the fault was lifted.
+                      maxLength: 40
+                      type: string
+                    endedAt:
+                      maxLength: 40
+                      type: string
+                      description: When it acted again.
+                  required:
+                  - number
+                  - startedAt
+                  type: object
+                maxItems: 256
+                type: array
+              lapses:
+                default: []
+                description: The latest gaps that nobody asked for, because the lease ran out. Each starts
+                  when the last recorded lease ended, which may be 2 s before the fault did.
+                items:
+                  description: A period in which the fault was not in effect.
                   properties:
                     number:
                       description: Counts from 1.

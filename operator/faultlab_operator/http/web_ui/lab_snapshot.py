@@ -43,6 +43,7 @@ from faultlab_operator.loads.reconciler import build_page_url
 from faultlab_operator.replay.view_model import (
     build_bundle_documents,
     build_edge_documents,
+    build_gap_documents,
     build_system_document,
     describe_expectations,
     describe_intended_anomalies,
@@ -230,7 +231,8 @@ class LabSnapshots:
             if waits:
                 phase = "waiting"
             elif status.injected_at and is_wanted(fault, now):
-                phase = "waiting" if status.lifted else "standing"
+                has_lapsed = status.lapses and not status.lapses[-1].ended_at
+                phase = "waiting" if status.lifted or has_lapsed else "standing"
             elif is_healing(fault, now):
                 phase = "healing"
             elif status.injected_at or is_heal_requested(fault):
@@ -339,6 +341,7 @@ def _build_fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario
         onsets=onsets if fault.spec.triggered else None,
         timing=getattr(fault.spec, "timing", ""),
         nodes=status.node_names,
+        gaps=build_gap_documents(status),
     )
 
 

@@ -3,6 +3,7 @@
 import html
 import io
 import re
+import shlex
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -134,6 +135,13 @@ def test_an_anomaly_of_an_earlier_release_is_known_by_its_name(
     assert "| anomaly staleRead | 🟠 shown |" in summary(run, old)
     (check,) = add_verdict(Run(id="1", at_ms=0, namespace="a", name="b", phase="Done"), old).checks
     assert check.shown
+
+
+def test_the_page_gets_the_settings_quoted_for_a_shell(verdict: VerdictDocument) -> None:
+    setting = 'title=Bob\'s "hot" $HOME'
+    varied = replace(verdict, lesson=replace(verdict.lesson, settings=(setting,)))
+    line = add_verdict(Run(id="1", at_ms=0, namespace="a", name="b"), varied).run_with
+    assert shlex.split(line) == ["Run", "with", "--set", setting]
 
 
 def test_an_intended_anomaly_is_amber_and_a_prevented_one_green(

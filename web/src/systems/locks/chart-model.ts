@@ -67,7 +67,7 @@ function describePods({ pods }: Lock, names: ReadonlySet<string>): string {
 export function buildFaultBar(lock: Lock, fault: Fault, nowMs: number): FaultBar | undefined {
   const names = new Set(lock.pods.map((pod) => pod.name));
   const onsetsMs = fault.onsets?.filter((onset) => names.has(onset.member)).map((onset) => onset.beganMs) ?? [fault.beganMs ?? nowMs];
-  const interval = { fromMs: Math.min(...onsetsMs), untilMs: Math.min(nowMs, fault.endedMs ?? fault.endsMs ?? nowMs) };
+  const interval = { fromMs: Math.max(fault.beganMs ?? 0, Math.min(...onsetsMs)), untilMs: Math.min(nowMs, fault.endedMs ?? fault.endsMs ?? nowMs) };
   const subject = describePods(lock, new Set(lock.pods.filter((pod) => affectsMember(fault, pod, nowMs)).map((pod) => pod.name)));
   if (fault.makes) return subject ? { ...interval, subject, effect: fault.makes, timing: fault.timing } : undefined;
   const edges = getEdges(fault).filter(({ source, target }) => names.has(source) || names.has(target));
@@ -89,7 +89,7 @@ export function buildFaultBar(lock: Lock, fault: Fault, nowMs: number): FaultBar
 }
 
 function listFaultBars(history: History, lock: Lock, shown: Interval): FaultBar[] {
-  const faults = [...history.faults.values()].filter((fault) => mayConcern(fault, lock.system));
+  const faults = history.listBands().filter((fault) => mayConcern(fault, lock.system));
   return faults.flatMap((fault) => buildFaultBar(lock, fault, shown.untilMs) ?? []).filter((bar) => touches(bar, shown));
 }
 

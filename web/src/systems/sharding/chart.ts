@@ -36,7 +36,7 @@ export function drawLoadChart(scene: Scene<unknown>): HTMLElement[] {
 
   const loads = samples.flatMap((sample) => [...sample.nodes.values()]);
   const top = 1.08 * Math.max(1, ...loads.map((load) => Math.max(load.capacity ?? 0, (load.perSecond ?? 0) + (load.refusedPerSecond ?? 0))));
-  const faults = [...history.faults.values()].filter((fault) => concernsSystem(fault, system) && (fault.beganMs ?? 0) <= atMs);
+  const faults = history.listBands().filter((fault) => concernsSystem(fault, system) && (fault.beganMs ?? 0) <= atMs);
   const drawNode = (name: string): HTMLElement => {
     const shapes = findStretches(samples, (sample) => sample.nodes.get(name)?.name).flatMap((stretch) => {
       const trace = (...fields: ("perSecond" | "refusedPerSecond" | "capacity")[]): string => stretch.samples.map((sample) =>

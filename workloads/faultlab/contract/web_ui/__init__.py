@@ -150,6 +150,15 @@ class Onset(Document, frozen=True):
     began_ms: int
 
 
+class BandGap(Document, frozen=True):
+    """A period in which a fault was not in effect. Without an end, it lasts until the fault's."""
+
+    began_ms: int
+    ended_ms: int | None = None
+    lapsed: bool = False
+    """Whether its lease had run out. Otherwise it was paused, or it flaps."""
+
+
 type FaultPhase = Literal["waiting", "standing", "healing", "over", "refused"]
 """`waiting`: it may still begin, or begin again, as when another fault holds its targets. `healing`: it has
 ended, and the heal is being verified. `refused`: it never begins."""
@@ -193,6 +202,8 @@ class Fault(Document, frozen=True, tag="fault", tag_field="type"):
     """The machines on which it acts as a whole. It then concerns every system with a member there."""
     title: str = ""
     """The fault's title in the scenario's timeline. Only a replay has it."""
+    gaps: tuple[BandGap, ...] = ()
+    """The latest gaps in its band."""
 
 
 class PhaseSpan(Document, frozen=True):
@@ -261,6 +272,8 @@ class Run(Document, frozen=True, tag="run", tag_field="type"):
     """The summary at the top of the verdict. In a live run, it arrives shortly after `verdict`."""
     tiles: tuple[Tile, ...] = ()
     """The summary's figures."""
+    run_with: str = ""
+    """The line that names the summary's settings, quoted for a shell."""
 
 
 class NodeLoad(Document, frozen=True):
