@@ -103,3 +103,9 @@ test("the cluster behind a lock is nested in the comparison, and its namesake el
   const parents = findParents([cluster("lab"), cluster("other"), { id: ID, namespace: "lab", members: MEMBERS }]);
   assert.deepEqual([...parents], [["RaftCluster/lab/locks-etcd", ID]]);
 });
+
+test("a row has the length of an outage that goes on", () => {
+  const timeline = { sinceMs: 0, outages: [{ lock: "redis", fromMs: 1000, untilMs: 9400, waited: true, ongoing: true }] };
+  const { redis, etcd } = rowsAt(9500, [{ ...holds(9400), timeline }]);
+  assert.deepEqual([redis.outageMs, etcd.outageMs], [8400, undefined]);
+});

@@ -1,14 +1,15 @@
 /** Distributed locks: their chart and a table that compares them, above the collapsed picture of their pods. */
 
-import { describeFault } from "../model/faults.ts";
+import { describeFault, formatNames } from "../model/faults.ts";
 import { formatTime } from "../model/format.ts";
 import { findRecentOverlaps } from "../model/state.ts";
 import { el } from "../ui/dom.ts";
 import { drawBoard } from "./locks/board.ts";
 import { drawCharts } from "./locks/chart.ts";
 import { buildCharts, splitIntoEpisodes } from "./locks/chart-model.ts";
-import { buildLockRows, getCurrentHolds, getPodLabel, tallyMark } from "./locks/model.ts";
+import { buildLockRows, findOutage, getCurrentHolds, getPodLabel, tallyMark } from "./locks/model.ts";
 import type { Tallies } from "./locks/model.ts";
+import { listLocks } from "./locks/settings.ts";
 import { stripSystemName } from "./picture.ts";
 import type { Picture, Range, Scene } from "./picture.ts";
 
@@ -49,6 +50,11 @@ export const locks: Picture<Tallies> = {
   },
 
   getAlarms: ({ state, system, atMs }) => findRecentOverlaps(state, system.id, atMs).map(({ lock }) => `Two clients hold ${lock} at once`),
+
+  describeOutage(scene) {
+    const names = listLocks(scene.system).filter((lock) => findOutage(scene, lock)).map((lock) => lock.name);
+    return names.length ? `${formatNames(names)} ${names.length > 1 ? "are" : "is"} unavailable` : undefined;
+  },
 
   getOverview(scene) {
     const { history, system, state, atMs } = scene;

@@ -89,6 +89,8 @@ export interface Picture<Memory = undefined> {
   getArrows?(scene: Scene<Memory>): Arrow[];
   /** Returns sentences in red that replace the card's status. `defaults` are the alarms about a second leader. */
   getAlarms?(scene: Scene<Memory>, defaults: string[]): string[];
+  /** Returns what does not work now although the pods may be ready, as a clause for the card's status. */
+  describeOutage?(scene: Scene<Memory>): string | undefined;
   /** Returns entries to append to the document's legend. */
   getLegend?(scene: Scene<Memory>): Key[];
   /** Returns HTML that says more at a glance than the members do. It comes first, and the members are collapsed below it. */

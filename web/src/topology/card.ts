@@ -29,11 +29,12 @@ function describeStaleLeaders({ system, members }: Scene<unknown>): string[] {
   return [`${describeLeadership(system)}, and ${others.join(", ")} still ${others.length > 1 ? "believe they lead" : "believes it leads"}`];
 }
 
-function describeReadiness(system: System): string {
+function describeReadiness(system: System, outage?: string): string {
   if (!system.ready) return system.message || "Starting";
   // Kubernetes calls a paused pod ready until a probe fails.
   const silent = (system.members ?? []).filter((member) => !member.reachable).map((member) => member.name);
-  return silent.length ? `Ready, but no answer from ${formatNames(silent, system)}` : "Ready";
+  const problems = [outage, silent.length && `no answer from ${formatNames(silent, system)}`].filter(Boolean);
+  return problems.length ? `Ready, but ${problems.join("; ")}` : "Ready";
 }
 
 function describeStatus(system: System): string {
@@ -100,8 +101,9 @@ export class SystemCard {
     };
     const defaultAlarms = describeStaleLeaders(scene);
     const alarms = this.#picture.getAlarms?.(scene, defaultAlarms) ?? defaultAlarms;
-    setText(this.#status, alarms.join(", ") || (this.#picture.getOverview ? describeReadiness(system) : describeStatus(system)));
-    setAttribute(this.#status, "class", `status${!alarms.length && (system.leader || system.ready) ? "" : " bad"}`);
+    const outage = this.#picture.describeOutage?.(scene);
+    setText(this.#status, alarms.join(", ") || (this.#picture.getOverview ? describeReadiness(system, outage) : describeStatus(system)));
+    setAttribute(this.#status, "class", `status${!alarms.length && !outage && (system.leader || system.ready) ? "" : " bad"}`);
     const faults = scene.faults.filter((fault) => concernsSystem(fault, system));
     renderIfChanged(this.#faults, JSON.stringify([faults.map((fault) => fault.id), Math.floor(atMs / 1000)]), () =>
       faults.map((fault) => {

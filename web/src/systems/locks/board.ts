@@ -51,9 +51,10 @@ function drawOverlaps({ overlaps }: LockRow): Content {
   return overlaps ? [drawLine(`✗ ${overlaps === 1 ? "once" : `${formatNumber(overlaps)} times`}`, "bad"), drawRemark("the lock failed")] : [drawLine("never", "plain")];
 }
 
-function drawOutages({ longestOutageMs, unavailableMs, awayMs, outageCause }: LockRow): Content {
+function drawOutages({ longestOutageMs, unavailableMs, awayMs, outageMs = 0 }: LockRow): Content {
   // The total counts an outage only once it has ended.
-  if (longestOutageMs === undefined) return [outageCause === undefined ? drawLine("none", "plain") : drawLine("ongoing", "warn")];
+  if (outageMs > (longestOutageMs ?? 0)) return [drawLine(formatSeconds(outageMs), "warn"), drawRemark("so far")];
+  if (longestOutageMs === undefined) return [drawLine("none", "plain")];
   return [
     drawLine(formatSeconds(longestOutageMs), "warn"),
     unavailableMs !== undefined && unavailableMs !== longestOutageMs && drawRemark(`the last: ${formatSeconds(unavailableMs)}`),

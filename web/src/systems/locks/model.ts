@@ -48,6 +48,8 @@ export interface LockRow extends Tally {
   faults: string[];
   /** While the lock is unavailable: why, or empty if that is not known. */
   outageCause?: string;
+  /** While the lock is unavailable: for how long so far. */
+  outageMs?: number;
   holders: { name: string; token?: number; lease?: Lease }[];
   /** Who held the lock last. */
   lastHolder?: string;
@@ -92,10 +94,10 @@ export function getPodLabel(scene: Pick<Scene<unknown>, "system">, { name, part 
   return /^\d+$/.test(rest) ? `server ${rest}` : rest;
 }
 
-/** Returns why nobody gets the lock now, or undefined if it is available. */
-function describeOutage({ history, atMs }: Scene<Tallies>, lock: Lock): string | undefined {
+/** Returns why and for how long nobody has got the lock, or undefined if it is available. */
+export function findOutage({ history, atMs }: Scene<Tallies>, lock: Lock): Pick<LockRow, "outageCause" | "outageMs"> | undefined {
   const outage = listOutages(history, lock, { fromMs: atMs - MAX_REPORT_AGE_MS, untilMs: atMs }).find(({ ongoing }) => ongoing);
-  return outage && (describeCauseAt(history, lock, outage.untilMs - 1) ?? "");
+  return outage && { outageCause: describeCauseAt(history, lock, outage.untilMs - 1) ?? "", outageMs: outage.untilMs - outage.fromMs };
 }
 
 /** Returns the current tenures of one lock. An overlap may fall between two samples, so the guard's event supplies its holders. */
@@ -137,7 +139,7 @@ export function buildLockRows(scene: Scene<Tallies>): LockRow[] {
       lock: lock.name, ...NO_COUNTS, ...memory.get(lock.name), ...(totals && { ...NO_COUNTS, ...totals }),
       servers: lock.pods.filter(isServer).length,
       faults: faults.flatMap((fault) => buildFaultBar(lock, fault, atMs) ?? []).map(({ subject, effect }) => `${subject} ${effect}`),
-      outageCause: describeOutage(scene, lock),
+      ...findOutage(scene, lock),
       holders: getCurrentHolds(scene, lock.name).map((hold) => ({ name: getClientName(hold), token: hold.token, lease: getLease(scene, hold, settings) })),
       lastHolder: last && getClientName(last),
       lastToken: last?.token,
