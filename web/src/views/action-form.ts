@@ -136,7 +136,8 @@ export class Form {
     try {
       const done = await postOrder(order);
       const result = done.answer ? describeAnswer(done.answer, order) : RESULTS[action.on];
-      this.#show(`${preview ? "Nothing was done." : result} ${done.command ? "The same in a terminal:" : "The same with kubectl:"}`, done);
+      const leadIn = done.command ? " The same in a terminal:" : done.yaml && " The same with kubectl:";
+      this.#show(`${preview ? "Nothing was done." : result}${leadIn}`, done);
       if (preview) return;
       const [id] = done.ids ?? [];
       if (id && button && (action.on === "member" || action.on === "edge")) {

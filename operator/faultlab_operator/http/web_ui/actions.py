@@ -247,10 +247,10 @@ class Actions:
                 with suppress(NotFound):  # Deleting it has ended it too.
                     await self._services.kube.patch(*key, {"metadata": {"annotations": {HEAL_NOW: "now"}}})
         lines = [
-            f"# kubectl annotate {key.kind.lower()} {key.name} -n {key.namespace} {HEAL_NOW}=now\n"
+            f"kubectl annotate {key.kind.lower()} {key.name} -n {key.namespace} --overwrite {HEAL_NOW}=now"
             for key in keys
         ]
-        return Done("".join(lines) or "# no fault is active\n", tuple(map(format_id, keys)))
+        return Done("", tuple(map(format_id, keys)), command="\n".join(lines))
 
     async def _switch_mitigator(self, action_request: Order) -> Done:
         """Sets a ShardedStore's `spec.mitigator.mode` unless previewing, and returns the kubectl command.

@@ -72,10 +72,10 @@ class Done(Document, frozen=True):
     """The reply to `POST v1/lab/actions`."""
 
     yaml: str
-    """The equivalent for `kubectl`: manifests to apply, or a command in a comment."""
+    """The equivalent for `kubectl`: manifests to apply."""
     ids: tuple[str, ...] = ()
     """The `Fault.id` of each fault created or ended, or a run's uid."""
     command: str = ""
-    """The equivalent terminal command, if there is no manifest."""
+    """The equivalent terminal commands, one a line, if there is no manifest."""
     answer: Answer | None = None
     """The result of an action on a key."""

@@ -279,7 +279,8 @@ async def test_heal_all_asks_it_of_each_fault_that_is_active(
         )
     reply = await done(page, action="heal")
     assert [patch[:3] for patch in kube.patched] == [("ClockFault", "lab", "stands")]
-    assert reply.yaml == "# kubectl annotate clockfault stands -n lab faultlab.dev/heal=now\n"
+    assert reply.command == "kubectl annotate clockfault stands -n lab --overwrite faultlab.dev/heal=now"
+    assert not reply.yaml
 
 
 async def test_healing_cancels_the_next_round_and_goes_on_past_a_deleted_fault(
