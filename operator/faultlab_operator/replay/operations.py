@@ -13,7 +13,7 @@ from faultlab.contract.load import round_percentile
 from faultlab.contract.locks import parse_tenure_owner
 from faultlab.contract.web_ui import TICK_MS, Hold, Holds, Slice, Tick
 from faultlab.history.events import Event
-from faultlab.history.operations import NEMESIS
+from faultlab.history.operations import CAS_MISMATCH, NEMESIS
 from faultlab.history.progress import report_progress
 from faultlab.history.reading import read_events
 from faultlab.history.source import DECOMPRESSION_ERRORS
@@ -94,6 +94,8 @@ class TickBuilder:
             elif process in due:
                 latency_ns = now - due.pop(process)
                 outcome = event.type if requests is None else requests.classify_completion(event, latency_ns)
+                if event.error == CAS_MISMATCH:  # The store has served it.
+                    outcome = "ok"
                 self._counts.ended[outcome] += 1
                 if outcome == "ok":
                     self._counts.latencies_ms.append(latency_ns / NS_PER_MS)

@@ -23,6 +23,7 @@ from faultlab.contract.web_ui import (
     Tick,
 )
 from faultlab.history.events import Event, write_events
+from faultlab.history.operations import CAS_MISMATCH
 from faultlab_operator.replay.operations import TickBuilder, compute_ticks
 from faultlab_operator.replay.playback import build_replay
 from faultlab_operator.runs.errors import RecordError
@@ -173,6 +174,13 @@ def test_phases_follow_each_other_and_only_the_last_is_open(directory: Path) -> 
 
 def event(process: int, type_: Any, milliseconds: float, f: str = "write", value: Any = None) -> Event:
     return Event(process, type_, f, "k", value, int(milliseconds * 1e6), member="pod")
+
+
+def test_a_cas_that_finds_another_value_is_not_drawn_as_a_failure(tmp_path: Path) -> None:
+    answer = msgspec.structs.replace(event(1, "fail", 10, "cas"), error=CAS_MISMATCH)
+    write_events(tmp_path / HISTORY_FILE, [event(1, "invoke", 0, "cas"), answer])
+    (tick,) = compute_ticks(tmp_path / HISTORY_FILE, TickBuilder(1000, "load", None))
+    assert (tick.loads["load"].ok, tick.loads["load"].fail) == (1, 0)
 
 
 def test_operations_count_in_the_tick_in_which_they_were_answered(tmp_path: Path) -> None:
