@@ -4,6 +4,7 @@ from math import inf
 from typing import Final
 
 from faultlab.contract.summary import Damage, Figure
+from faultlab.history.operations import Operation
 from faultlab.history.table import (
     select_started_between,
 )
@@ -13,6 +14,7 @@ from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.damage import sample_onsets
 from faultlab_operator.systems.sharding.heat import WINDOW_S, build_series, find_end_ns, find_load_window
+from faultlab_operator.systems.sharding.load_series import LoadSeries
 
 NO_CAPACITY: Final = "BUSY"
 QUEUE_S: Final = 0.25
@@ -31,11 +33,11 @@ def measure_refused_share(run: SystemRun) -> Measurement:
     load = list(select_started_between(run.operations, first + 1, last + 1))
     if not load:
         return Measurement(None, f"no operation began in the last {WINDOW_S} s")
-    busy = [operation.start for operation in load if (operation.error or "").startswith(NO_CAPACITY)]
+    busy = [operation.start for operation in load if _is_refused(operation)]
     share = len(busy) / len(load)
-    # A load that catches up after a stall sends more than its schedule has for these seconds.
-    overdue = sum(operation.due < first for operation in load)
-    inevitable = min(len(busy), _count_beyond_capacity(run, first, last)) - overdue
+    # A takeover that ends early in the window leaves the later seconds as evidence.
+    series = build_series(run.events)
+    inevitable = max(_count_inevitable(run, series, start, last) for start in range(first, last, NS_PER_S))
     clause = "operations were refused for lack of capacity"
     when = run.ending.phrase
     figure = f"refused.{run.ending.phase}" if run.ending.phase else "refusedInTheEnd"
@@ -48,13 +50,12 @@ def measure_refused_share(run: SystemRun) -> Measurement:
     )
 
 
-def _count_beyond_capacity(run: SystemRun, start_ns: int, end_ns: int) -> float:
-    """Returns how many more operations reached the nodes than their capacities allow in the whole time.
+def _count_inevitable(run: SystemRun, series: LoadSeries, start_ns: int, end_ns: int) -> float:
+    """Returns how many refusals the nodes' capacities force in this time, however evenly the load arrives.
 
     A busy machine bunches operations, but does not add any. It can delay a mitigation or cause an election,
     so nothing counts if the mitigator may act, nor does a node that has taken over a shard.
     """
-    series = build_series(run.events)
     load = series.measure(start_ns, end_ns)
     if load is None:
         return 0
@@ -65,8 +66,16 @@ def _count_beyond_capacity(run: SystemRun, start_ns: int, end_ns: int) -> float:
     successors: set[str] = set()
     for sample in samples:
         successors.update(node for shard, node in sample.led.items() if initial.led.get(shard) != node)
+    seconds = (end_ns - start_ns) / NS_PER_S
     excess = 0.0
     for node in load.nodes.keys() - successors:
         capacity = max(sample.capacities.get(node, inf) for sample in samples)
-        excess += max((load.nodes[node] + load.refused[node]) * WINDOW_S - capacity * (WINDOW_S + QUEUE_S), 0)
-    return excess
+        excess += max((load.nodes[node] + load.refused[node]) * seconds - capacity * (seconds + QUEUE_S), 0)
+    operations = list(select_started_between(run.operations, start_ns + 1, end_ns + 1))
+    # A load that catches up after a stall sends more than its schedule has for this time.
+    overdue = sum(operation.due < start_ns for operation in operations)
+    return min(sum(map(_is_refused, operations)), excess) - overdue
+
+
+def _is_refused(operation: Operation) -> bool:
+    return (operation.error or "").startswith(NO_CAPACITY)

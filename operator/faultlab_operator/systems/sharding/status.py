@@ -125,7 +125,7 @@ def _compute_overloaded_condition(leader: ShardsStatus | None) -> tuple[bool | N
     It is false only if every node's load is known.
     """
     if leader is None or not leader.nodes:
-        return None, "LoadUnknown", "no node leads the directory, which collects the nodes' loads"
+        return None, "LoadUnknown", "no leader of the directory reports the nodes' loads"
     nodes = sorted(leader.nodes, key=lambda node: get_ordinal(node.name))
     overloaded = [node.name for node in nodes if round_rate(node.refused_per_second) >= 1]
     if not overloaded:
