@@ -44,7 +44,7 @@ class Band:
     end_s: float
     label: str
     gaps_s: tuple[tuple[float, float], ...] = ()
-    """From when until when it was not in effect."""
+    """The start and end of each period in which the fault was not in effect."""
 
     def split_at_gaps(self) -> list[Band]:
         """Returns a band for each period in which the fault was in effect."""

@@ -53,6 +53,8 @@ async def test_a_failover_is_watched_and_something_is_done_about_it(
     await chromium.until("document.body.innerText.includes('Not connected')")
     await chromium.until("document.querySelector('.stream').innerText === 'Live'")
     assert int(lab.asked[-1]) > 0
+    # The card is redrawn after the header, and its note on missing data would move the line.
+    await chromium.until("document.querySelector('.hint.last').hidden")
 
     # On the line between demo-0 and demo-1, off its middle.
     point = await chromium.run(
