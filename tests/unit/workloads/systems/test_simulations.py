@@ -8,7 +8,7 @@ pytestmark = pytest.mark.slow
 
 HASHES_OF_SEED_1 = {
     "raft": "de22f6b4781e321bed2a4bbd7948cbc8",
-    "shards": "205077103860be4b3787237d94428a9a",
+    "shards": "7ba2f391aaddc5e2bddd531147f4264f",
     "paxos": "3688fdfe7122f8c7dc575f754786b9a9",
     "byzantine": "8f45136697c629a238ca396f7e066e0d",
     "shop": "a857822801cf56b3b5d004b860315155",
