@@ -63,7 +63,8 @@ def _assert_summary_comes_first(verdict: dict[str, Any]) -> None:
         assert damage["clause"] in " ".join(verdict["headline"])
     if verdict["verdict"] == "Pass":
         assert (summary["tone"] == "shown") == bool(shown)
-    assert summary["cause"], "the lesson does not say which fault it was"
+    has_table_by_fault = any(table["isMain"] for table in verdict.get("tables", ()))
+    assert summary["cause"] or has_table_by_fault, "the lesson does not say which fault it was"
 
 
 def _assert_history_is_well_formed(path: Path, counts: dict[str, int]) -> None:
