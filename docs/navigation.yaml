@@ -1,82 +1,52 @@
-# The site's navigation. An entry is a page, `Title: page`, or `Title:` with a list of entries. Paths are
-# relative to this folder; a pattern adds the pages that are not listed before it, and a folder without a
-# README.md gets an index. `make docs` fails if a page for users is missing here. The contributors' pages
+# The manual's navigation. An entry is a page, `Title: page`, or `Title:` with a list of entries. Paths are
+# relative to this folder, and a pattern adds the pages that are not listed before it. The contributors' pages
 # (CONTRIBUTOR_PAGES in operator/faultlab_operator/manual/pages.py) stay outside the navigation and the search.
 - Home:
     - README.md
     - install.md
-    - tutorial/demo.md
-    - tutorial/first-scenario.md
-    - tutorial/reading-a-report.md
+    - tutorial.md
     - glossary.md
-- Learn distributed systems:
-    - course.md
-    - sandbox.md
-    - concepts.md
-    - Consensus:
-        - Raft: systems/raft.md
-        - More on Raft:
-            - systems/raft-operations.md
-            - systems/raft-*.md
-            - Transcripts:
-                - systems/raft-transcripts/*.md
-        - Paxos: systems/paxos.md
-        - Members that lie: systems/byzantine.md
-    - Replication:
-        - One leader: systems/postgres.md
-        - Several leaders: systems/multileader.md
-        - No leader: systems/leaderless.md
-        - consistency.md
-    - Isolation levels: systems/isolation.md
-    - Sharding: systems/sharding.md
-    - Transactions: systems/shop.md
-    - Messages: systems/messages.md
-    - Clocks: systems/clocks.md
-    - Locks: systems/locks.md
-    - systems/*.md
-    - build-your-own.md
-    - your-own-node.md
-- Test a service:
-    - compose.md
-    - find.md
-    - find-search.md
-    - find-safety.md
-    - openapi.md
-    - your-own-service.md
+- Break a system:
+    - systems/raft.md
+    - systems/locks.md
+    - systems/sharding.md
+    - machines.md
+    - systems/others.md
+- Generate load:
     - load.md
     - distributed-load.md
+    - highest-rate.md
+- Test a service:
+    - find.md
+    - find-safety.md
+    - compose.md
+    - openapi.md
+    - your-own-service.md
     - steady-state.md
     - audits.md
-    - leaks.md
 - Test a store:
     - your-own-store.md
     - your-own-client.md
     - own-lock.md
-    - phases.md
-    - highest-rate.md
-    - published-findings.md
-    - testing-operators.md
-- Faults:
+    - histories.md
+- Faults and verdicts:
     - faults.md
-    - faults/*.md
+    - fault-kinds.md
     - nemesis.md
     - chaos-mesh.md
-- Verdicts:
     - verdicts.md
-    - diagnostics.md
     - inconclusive.md
-    - secrets.md
+- Learn distributed systems:
+    - course.md
+    - concepts.md
+    - your-own-node.md
 - Run the lab:
     - command-line.md
-    - page.md
     - ci.md
-    - pytest.md
-    - long-runs.md
-    - lock-command.md
-    - Kubernetes:
-        - kubernetes.md
-        - placement.md
-        - kubernetes-*.md
+    - embedded.md
+    - kubernetes.md
+    - kubernetes-security.md
+    - upgrading.md
 - Reference:
     - reference/README.md
     - Resources:
@@ -87,10 +57,6 @@
     - reference/scenarios.md
     - reference/commands.md
     - reference/*.md
-    - embedded.md
-    - images.md
-    - histories.md
-    - limits.md
+    - systems/commands.md
     - benchmarks.md
-    - upgrading.md
     - ../SECURITY.md
