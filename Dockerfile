@@ -63,13 +63,11 @@ COPY operator operator/
 COPY course course/
 COPY docs docs/
 # Command line, search and embedded world stay outside (.dockerignore), and so does the command that would need them. The
-# library of scenarios and the manual come along for the lab's page. If the manual's site is built, its WebAssembly and
-# stored runs are compressed, which saves 9 MB.
+# library of scenarios and the manual come along for the lab's page.
 RUN /build/backend/bin/pip wheel --no-deps --no-build-isolation --no-index --wheel-dir /build/wheels . \
  && python3 -m pip --python /opt/faultlab/bin/python install --no-deps --no-index --no-compile \
       --prefix /project/opt/faultlab /build/wheels/faultlab-*.whl \
  && rm /project/opt/faultlab/bin/faultlab /project/opt/faultlab/lib/python3.15/site-packages/*.dist-info/RECORD \
- && find /project \( -name '*.wasm' -o -path '*/site/learn/stored/*.json' \) -exec gzip --no-name {} + \
  && /opt/faultlab/bin/python -m compileall -q -s /project --invalidation-mode unchecked-hash /project \
  && find /project -exec touch -h -d "@${SOURCE_DATE_EPOCH}" {} +
 

@@ -150,7 +150,7 @@ soak: images ## What takes hours; it resumes where it stopped (PARTS="scenarios 
 soak-table: install ## The outcomes of the soak so far
 	@$(SOAK) --table
 
-# Tests, tools and benchmarks also import their neighbours, and packages that only their pods or the site's venv have.
+# Tests, tools and benchmarks also import their neighbours, and packages that only their pods have.
 # So deptry reports only their imports of packages that some dependency happens to bring along.
 ONLY_TRANSITIVE := --ignore DEP001,DEP002,DEP004 --exclude 'benchmarks/apps|.*/node_modules'
 
@@ -187,34 +187,28 @@ page: ## Build the lab's page, the course's player, the report's player, Locust'
 page-check: ## Compare what is built with its sources in web/, where there is Node
 	@web/check.sh
 
-# The site's generator has an environment of its own: nothing else needs it, and it needs no installed lab.
-SITE_VENV := build/venv
-
-$(SITE_VENV)/.installed: tools/site/requirements.lock tools/site/wheels.lock tools/site/package-lock.json
-	@command -v npm >/dev/null || { echo "The site needs npm, which fetches Mermaid and Pyodide for it" >&2; exit 1; }
-	$(PYTHON) -m venv --clear $(SITE_VENV)
-	$(SITE_VENV)/bin/pip install --quiet --disable-pip-version-check --no-compile --no-deps --only-binary :all: \
-	  -r tools/site/requirements.lock
+# What runs the lessons in a browser: Pyodide, and the one compiled package that the simulator needs.
+build/wheels/.fetched: tools/site/wheels.lock tools/site/package-lock.json | install
+	@command -v npm >/dev/null || { echo "The site needs npm, which fetches Pyodide for it" >&2; exit 1; }
 	cd tools/site && npm ci --silent --ignore-scripts --no-audit
 	rm -rf build/wheels
-	$(SITE_VENV)/bin/pip download --quiet --disable-pip-version-check --no-deps --only-binary :all: --require-hashes \
+	$(BIN)/pip download --quiet --disable-pip-version-check --no-deps --only-binary :all: --require-hashes \
 	  --platform pyemscripten_2026_0_wasm32 --python-version 3.14 -r tools/site/wheels.lock --dest build/wheels
 	@touch $@
 
-docs: $(SITE_VENV)/.installed ## Build the manual's site, for `faultlab docs` and the lab's page; broken links fail (needs npm)
-	@PYTHONPATH=cli:operator:workloads:chaos:course:tools/site/browser $(SITE_VENV)/bin/python tools/site/build.py
+docs: install build/wheels/.fetched ## Write the manual and the course as a static site into build/site (needs npm)
+	@$(BIN)/python tools/site/build.py
 
 pictures: install docs ## Make the manual's pictures anew from real runs, or ONLY=sandbox or ONLY=examples (needs Chromium, and a quiet machine)
 	@$(BIN)/pip install --quiet --disable-pip-version-check 'pillow>=13.1,<14'
 	PYTHONPATH=. $(BIN)/python tools/pictures.py $(ONLY)
 
-# The wheel is built from the checkout, as the source archive has no site.
-dist: docs ## Build the wheel with the site, the source archive, the chart and the site into dist/ (needs npm and helm)
+dist: docs ## Build the wheel, the source archive, the chart and the site into dist/ (needs npm and helm)
 	@command -v helm >/dev/null || { echo "The chart's package needs helm: https://helm.sh/docs/intro/install/" >&2; exit 1; }
 	rm -rf dist
-	$(SITE_VENV)/bin/python -m build --sdist --wheel --outdir dist
+	$(BIN)/uv build --quiet --python $(BIN)/python --sdist --wheel --out-dir dist
 	helm package charts/faultlab --destination dist/chart
-	cp -R operator/faultlab_operator/http/site dist/site
+	cp -R build/site dist/site
 
 # The requirements of extras, or of the build, one a line.
 REQUIRED := $(BIN)/python -c 'import sys, tomllib; project = tomllib.load(open("pyproject.toml", "rb")); \
@@ -268,4 +262,4 @@ benchmarks: images ## Run the programs of benchmarks/ that need no cluster or ar
 	done
 
 clean: ## Remove the venv, caches and results
-	rm -rf $(VENV) results build dist operator/faultlab_operator/http/site .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) results build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache

@@ -27,11 +27,11 @@ from aiohttp.test_utils import TestServer
 from faultlab_course import play
 from faultlab_course.sandbox import Start, link
 from faultlab_course.sandbox.challenges import load_challenges
-from faultlab_operator.http.manual import FOLDER, Manual
 
 from common.arguments import file_argument
 from common.chromium import load_driver
 
+SITE: Final = Path(__file__).parents[1] / "build" / "site"
 NETWORK: Final = {"offline": False, "latency": 50, "downloadThroughput": 1_250_000, "uploadThroughput": -1}
 """The emulated network. Latency is in milliseconds, and throughput in bytes a second."""
 WATCH: Final = """
@@ -73,13 +73,13 @@ async def measure_site(page: Any, address: str) -> int:
 async def measure(rounds: int, faultlab: Path, home: Path) -> dict[str, list[int]]:
     """Returns the milliseconds of each round, by what was opened."""
     driver = load_driver()
-    if not driver["CHROMIUM"] or not (FOLDER / "learn" / "stored.json").is_file():
+    if not driver["CHROMIUM"] or not (SITE / "learn" / "stored.json").is_file():
         raise SystemExit("this needs Chromium, and the site: make docs")
     challenges = load_challenges()
     lessons = play.build_contents().first_path
     app = web.Application()
     measured = defaultdict(list)
-    app.add_routes(Manual().routes())
+    app.router.add_static("/manual", SITE)
     async with TestServer(app) as server:
         site = server.make_url("/manual/learn/index.html")
         with driver["chromium_process"](home) as port:

@@ -22,11 +22,11 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from faultlab_course.sandbox import Start, link
-from faultlab_operator.http.manual import FOLDER, Manual
 
 from common.arguments import file_argument
 from common.chromium import load_driver
 
+SITE: Final = Path(__file__).parents[1] / "build" / "site"
 LOADS_WITHIN_S: Final = 600
 MAX_ROUNDS: Final = 15
 """More would exceed the requests that a sandbox takes."""
@@ -83,12 +83,12 @@ async def click_through(browser: Any, rounds: int, rng: Random) -> dict[str, lis
 async def measure(rounds: int, home: Path) -> dict[str, Any]:
     """Returns, for each session, the seconds until it had opened, and the times of each kind of click."""
     driver = load_driver()
-    if not driver["CHROMIUM"] or not (FOLDER / "learn" / "stored.json").is_file():
+    if not driver["CHROMIUM"] or not (SITE / "learn" / "stored.json").is_file():
         raise SystemExit("this needs Chromium, and the site: make docs")
     sessions = {name: Start(system=name) for name in ("raft", "quorum", "paxos")} | {"late": long_session()}
     app = web.Application()
     results = {}
-    app.add_routes(Manual().routes())
+    app.router.add_static("/manual", SITE)
     async with TestServer(app) as server, driver["browser"](home) as browser:
         await browser.send("Page.addScriptToEvaluateOnNewDocument", source=TIMED)
         for name, start in sessions.items():

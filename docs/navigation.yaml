@@ -31,7 +31,7 @@
     - histories.md
 - Faults and verdicts:
     - faults.md
-    - fault-kinds.md
+    - Partitions and the other faults: fault-kinds.md
     - nemesis.md
     - chaos-mesh.md
     - verdicts.md

@@ -79,8 +79,6 @@ jobs:
         with:
           name: dist
           path: dist
-      - name: Let the operator serve the manual
-        run: cp -R dist/site operator/faultlab_operator/http/site
       - uses: docker/setup-qemu-action@v3
         with:
           platforms: arm64

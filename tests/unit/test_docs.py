@@ -24,17 +24,6 @@ PAGES = [
 ]
 
 
-def links(page: Path) -> list[str]:
-    found = re.findall(r"\]\(([^)#\s]+)(?:#[^)]*)?\)", page.read_text())
-    return [link for link in found if "://" not in link]
-
-
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_links_lead_somewhere(page: Path) -> None:
-    missing = [link for link in links(page) if not (page.parent / link).exists()]
-    assert not missing
-
-
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_files_that_commands_name_exist(page: Path) -> None:
     text = page.read_text().replace("\\\n", " ")

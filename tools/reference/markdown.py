@@ -1,4 +1,4 @@
-"""Markdown that GitHub and the site's generator read alike."""
+"""Markdown that GitHub and `faultlab docs` read alike."""
 
 import html
 import re

@@ -1,62 +1,44 @@
-"""Builds the manual's site from docs/; `make docs` runs this in an environment that has the generator.
+"""Writes the static site into build/site; `make docs` runs this.
 
-The site goes into the operator's package, from where the operator serves it, `faultlab docs` opens it, and a
-wheel or an image takes it along. Any warning fails the build and leaves the earlier site in place.
+It has the pages that `faultlab docs` serves, and the course's player with Python for the browser.
 """
 
+import asyncio
 import re
 import shutil
-import subprocess
-import sys
-from pathlib import Path
+from urllib.parse import urldefrag, urljoin
 
 import lessons
-import yaml
-from staging import MERMAID, PLAYER, Staging
+from aiohttp.test_utils import TestClient, TestServer
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
-WORK = ROOT / "build" / "site"
-SITE = ROOT / "operator" / "faultlab_operator" / "http" / "site"
-FETCHED = {
-    "@mermaid-js/tiny/dist/mermaid.tiny.js": str(MERMAID),
-    "@mermaid-js/tiny/LICENSE": "assets/mermaid.LICENSE.txt",
-    "iframe-worker/shim/index.js": "assets/iframe-worker.js",
-    "iframe-worker/LICENSE": "assets/iframe-worker.LICENSE.txt",
-}
-"""Files of the packages in package.json, and their paths in the site."""
-LOADED_FROM_ELSEWHERE = re.compile(r'<(?:script|link|img|iframe)\b[^>]*\b(?:src|href)="((?:https?:)?//[^"]*)')
+from faultlab_cli.docs.server import build_manual_application
+
+SITE = lessons.ROOT / "build" / "site"
+SEARCH_BOX = re.compile(r'<form action="([./]+)/search.html".*?</form>')
+LINK = re.compile(r'<(?:a|img) [^>]*?(?:href|src)="([^":]+)"')
 
 
-def build() -> list[str]:
-    """Returns the problems; without any, the site is in place."""
-    shutil.rmtree(WORK, ignore_errors=True)
-    staging = Staging(ROOT, WORK / "docs")
-    navigation = staging.run()
-    if staging.problems:
-        return staging.problems
-    shutil.copytree(HERE / "assets", staging.out / "assets")
-    for source, destination in FETCHED.items():
-        shutil.copyfile(HERE / "node_modules" / source, staging.out / destination)
-    navigation.insert(1, {"Lessons": str(PLAYER)})
-    settings = yaml.safe_load((HERE / "zensical.yaml").read_text(encoding="utf-8")) | {"nav": navigation}
-    (WORK / "mkdocs.yml").write_text(yaml.safe_dump(settings, sort_keys=False), encoding="utf-8")
-
-    if subprocess.run([sys.executable, "-m", "zensical", "build", "--strict"], cwd=WORK).returncode:
-        return ["the generator failed: its reasons are above"]
-    built = WORK / "site"
-    lessons.write(built / PLAYER.parent)
-    problems: list[str] = []
-    for page in sorted(built.rglob("*.html")):
-        addresses = LOADED_FROM_ELSEWHERE.findall(page.read_text(encoding="utf-8"))
-        problems += [f"{page.relative_to(built)} loads {address} from another host" for address in addresses]
-    if not problems:
-        shutil.rmtree(SITE, ignore_errors=True)
-        shutil.move(built, SITE)
-    return problems
+async def write_pages() -> None:
+    """Writes every page and picture that the home page leads to. Raises if one is missing."""
+    addresses = ["/index.html"]
+    async with TestClient(TestServer(build_manual_application()), raise_for_status=True) as client:
+        for address in addresses:  # It grows as links are followed.
+            content = await (await client.get(address)).read()
+            if address.endswith(".html"):
+                page = content.decode()
+                linked = {urldefrag(urljoin(address, link)).url for link in LINK.findall(page)}
+                addresses.extend(linked.difference(addresses))
+                # The search needs a server, and only this site has the lessons beside the manual.
+                content = SEARCH_BOX.sub(
+                    r'<a href="\1/learn/index.html">Lessons and sandbox</a>', page
+                ).encode()
+            file = SITE / address.removeprefix("/")
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(content)
 
 
 if __name__ == "__main__":
-    if found := build():
-        sys.exit("\n".join(found))
-    print(f"The manual is in {SITE.relative_to(ROOT)}/; `faultlab docs` opens it.")
+    shutil.rmtree(SITE, ignore_errors=True)
+    asyncio.run(write_pages())
+    lessons.write(SITE / "learn")
+    print("The site is in build/site/. To see it: python3 -m http.server -b 127.0.0.1 -d build/site")

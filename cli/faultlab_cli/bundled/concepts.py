@@ -6,12 +6,9 @@ In docs/concepts.md, each list item or paragraph has its terms in bold and its s
 import re
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
 
 from faultlab.terms import normalize_term
-from faultlab_operator.manual.pages import find_manual_folder
-
-PAGE: Final = "concepts.md"
+from faultlab_operator.manual.pages import CONCEPTS, find_manual_folder
 
 
 @dataclass(frozen=True)
@@ -31,7 +28,7 @@ class Concept:
 
 
 def get_concepts_page_path() -> Path:
-    return find_manual_folder() / PAGE
+    return find_manual_folder() / CONCEPTS
 
 
 def read_concepts() -> list[Concept]:

@@ -4,13 +4,13 @@ from typing import Annotated, Final
 
 import typer
 
-from faultlab_cli.docs import display, topics
+from faultlab_cli.docs import display
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
-from faultlab_operator.manual import pages
+from faultlab_operator.manual import pages, topics
 
 MAX_SEE_ALSO: Final = 4
-"""How many further matches are listed after the one that is shown."""
+"""How many further matches are listed besides the one that is shown."""
 
 
 def _complete(incomplete: str) -> list[str]:
@@ -34,7 +34,7 @@ def docs(
         bool,
         typer.Option(
             "--serve",
-            help="Serve the manual on localhost, for a browser that cannot read this machine's files.",
+            help="Serve the manual on localhost even if no browser can be opened here.",
         ),
     ] = False,
     port: Annotated[
@@ -43,31 +43,22 @@ def docs(
 ) -> None:
     """Open the manual, at a topic if one is given.
 
-    The manual is served on localhost until Ctrl-C, unless the installation has the page as an HTML file.
-    Prints Markdown if the output is a pipe or there is no browser. Exits 1 if the manual does not mention
-    the topic.
+    The manual is served on localhost until Ctrl-C. Prints Markdown if the output is a pipe or there is no
+    browser. Exits 1 if the manual does not mention the topic.
     """
     if text and serve:
         raise CliError("--text and --serve exclude each other: leave one out")
     if port and not serve:
         raise CliError("--port applies only to --serve: add it, or leave --port out")
     anchor, *others = _find_anchors(" ".join(topic or ()))
-    has_site = display.has_site(anchor)
-    if serve:
-        display.serve(anchor, port, browser.can_open_browser())
-        return
-    in_browser = not text and browser.can_open_browser()
-    if in_browser and display.needs_server(anchor):
-        display.serve(anchor, 0, open_browser=True)
-    elif in_browser:
-        display.open_site(anchor)
-        typer.echo(f"{display.build_url(anchor)}\nIf the browser cannot read it, add --serve.")
-    else:
-        display.print_markdown(anchor)
-        location = display.build_url(anchor) if has_site else pages.find_manual_folder() / anchor.page.path
-        typer.echo(f"\nFrom {location}", err=True)
     if others:
         typer.echo(f"See also: {', '.join(other.name for other in others[:MAX_SEE_ALSO])}", err=True)
+    can_open_browser = browser.can_open_browser()
+    if serve or (can_open_browser and not text):
+        display.serve(anchor, port, can_open_browser)
+    else:
+        display.print_markdown(anchor)
+        typer.echo(f"\nFrom {pages.find_manual_folder() / anchor.page.path}", err=True)
 
 
 def _find_anchors(topic: str) -> list[topics.Anchor]:

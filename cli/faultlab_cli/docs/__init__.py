@@ -1,1 +1,1 @@
-"""The manual as `faultlab docs` finds and shows it."""
+"""The manual as `faultlab docs` shows it."""

@@ -3,7 +3,6 @@
 import asyncio
 import os
 import socket
-from pathlib import Path
 from typing import Final
 
 import typer
@@ -20,11 +19,11 @@ _SHUTDOWN_TIMEOUT_S: Final = 0.1
 """How long Ctrl-C waits for a call that is still running."""
 
 
-def build_manual_application(site: Path | None) -> web.Application:
-    """Returns an application with only the manual: the built site, or pages rendered on request."""
-    # Rendered pages show a checkout's current files, so they need the guard against DNS rebinding.
-    app = web.Application(middlewares=[] if site else [make_guard_middleware(())])
-    app.router.add_get("/{path:.*}", Manual(site).serve_file)
+def build_manual_application() -> web.Application:
+    """Returns an application with only the manual."""
+    # The pages show a checkout's current files, so they need the guard against DNS rebinding.
+    app = web.Application(middlewares=[make_guard_middleware(())])
+    app.router.add_get("/{path:.*}", Manual().serve_file)
     return app
 
 

@@ -1,1 +1,1 @@
-"""Reads and renders the manual, for the operator, `faultlab docs` and the build of the site."""
+"""Reads, searches and renders the manual, for the operator and `faultlab docs`."""

@@ -1,4 +1,4 @@
-"""Shows the manual's Mermaid diagrams without Mermaid, which only the built site has.
+"""Shows the manual's Mermaid diagrams without Mermaid, so that its pages need no scripts.
 
 A sequence diagram is drawn on a CSS grid, and a flowchart becomes a list of its arrows. Labels are HTML.
 """

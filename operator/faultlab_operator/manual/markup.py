@@ -1,7 +1,4 @@
-"""What the built site and the pages rendered on request have in common: parsing and navigation.
-
-The site's build uses this module without the lab's other dependencies.
-"""
+"""Parses the manual's Markdown and its navigation."""
 
 import os
 import re
@@ -36,13 +33,12 @@ def extract_text(inline: Token) -> str:
     return "".join(words).strip()
 
 
-def read_navigation(manual: Path, locate: Callable[[Path], object]) -> tuple[list[Any], list[str]]:
-    """Returns the navigation with its patterns expanded, and the patterns that match nothing.
+def read_navigation(manual: Path, locate: Callable[[Path], object]) -> list[Any]:
+    """Returns the navigation with its patterns expanded. A page that is not installed is left out.
 
     An entry is a page, `{title: page}` or `{title: entries}`. A page is what `locate` returns for its file.
     """
     listed: set[Path] = set()
-    unmatched: list[str] = []
 
     def expand(entries: list[Any]) -> list[Any]:
         expanded: list[Any] = []
@@ -55,13 +51,11 @@ def read_navigation(manual: Path, locate: Callable[[Path], object]) -> tuple[lis
                     expanded += [{title: page} for page in expand([below])]
                 continue
             files = {Path(os.path.normpath(file)) for file in manual.glob(entry)}
-            if not files:
-                unmatched.append(entry)
             expanded += map(locate, sorted(files - listed, key=lambda file: (file.name != INDEX, file)))
             listed.update(files)
         return expanded
 
-    return expand(yaml.safe_load((manual / NAVIGATION).read_text(encoding="utf-8"))), unmatched
+    return expand(yaml.safe_load((manual / NAVIGATION).read_text(encoding="utf-8")))
 
 
 def format_fence(code: str, language: str) -> str:

@@ -1,7 +1,6 @@
 """Reads the manual's Markdown pages, and finds the anchors in them.
 
-A wheel carries the manual in `faultlab_cli/manual`; in a checkout it is read from `docs`. The site's
-build uses this module without the lab's dependencies, so it imports only the standard library.
+A wheel carries the manual in `faultlab_cli/manual`; in a checkout it is read from `docs`.
 """
 
 import re
@@ -12,12 +11,15 @@ from functools import cached_property
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+from faultlab.terms import split_words
+
 IMPORT_ROOT: Final = Path(__file__).parents[2]
 """The folder that holds this package: `site-packages`, or a checkout's `operator`."""
 WHEEL_FOLDER: Final = "faultlab_cli/manual"
 INDEX: Final = "README.md"
 """The index page of a folder."""
-CONTRIBUTOR_PAGES: Final = ("add-a-lesson", "architecture", "contributing", "decisions")
+CONCEPTS: Final = "concepts.md"
+CONTRIBUTOR_PAGES: Final = ("architecture", "contributing")
 """The pages and folders for people who change the lab. They are outside the users' navigation and search."""
 EXPLICIT_ANCHOR: Final = re.compile(r'<a (?:id|name)="([^"]+)"></a>')
 _HEADING: Final = re.compile(r"(#{1,6}) +(.+)")
@@ -33,6 +35,16 @@ def find_manual_folder() -> Path:
 def is_for_contributors(path: PurePosixPath) -> bool:
     """Returns whether a page, given by its path in the manual, is one of the contributors' pages."""
     return path.parts[0].removesuffix(".md") in CONTRIBUTOR_PAGES
+
+
+def strip_markup(text: str) -> str:
+    """Returns Markdown without its anchors, the targets of its links, and backticks."""
+    return _LINK.sub(r"\1", EXPLICIT_ANCHOR.sub("", text)).replace("`", "")
+
+
+def pad_words(text: str) -> str:
+    """Returns the text's words in a form in which a substring matches only whole words."""
+    return "".join(f" {word} " for word in split_words(text))
 
 
 class AnchorGenerator:
@@ -86,6 +98,17 @@ class Page:
         """The page's headings and explicit anchors, found once and cached."""
         return list(self._find_marks())
 
+    @cached_property
+    def section_words(self) -> dict[Mark, str]:
+        """The words from each heading to the next, as `pad_words` gives them."""
+        lines = strip_markup(self.text).splitlines()
+        headings = [mark for mark in self.get_marks() if mark.level]
+        ends = [*(mark.line for mark in headings), len(lines)][1:]
+        return {
+            mark: pad_words(" ".join(lines[mark.line : end]))
+            for mark, end in zip(headings, ends, strict=True)
+        }
+
     def _find_marks(self) -> Iterator[Mark]:
         """Yields the page's headings and explicit anchors in order, skipping code blocks."""
         anchors = AnchorGenerator()
@@ -98,7 +121,7 @@ class Page:
             for anchor in EXPLICIT_ANCHOR.findall(line):
                 yield Mark(number, anchor, anchor, None)
             if heading := _HEADING.fullmatch(line):
-                title = _LINK.sub(r"\1", EXPLICIT_ANCHOR.sub("", heading[2])).replace("`", "").strip()
+                title = strip_markup(heading[2]).strip()
                 yield Mark(number, anchors.allocate_anchor(title), title, len(heading[1]))
 
 
@@ -111,5 +134,5 @@ def read_pages(manual: Path) -> list[Page]:
 
 
 def to_html_path(page: PurePosixPath) -> PurePosixPath:
-    """Returns the path of the site's HTML file for a Markdown page; an index page becomes index.html."""
+    """Returns the path of the HTML page for a Markdown page; an index page becomes index.html."""
     return page.with_name("index.html") if page.name == INDEX else page.with_suffix(".html")

@@ -1,27 +1,31 @@
-"""Renders the manual's pages on request, for an installation without the built site.
+"""Renders the manual's pages on request.
 
-Pages have the same addresses as in the site, and source files are shown below `/repository/`. A `source` is
-a path in the repository, such as `docs/faults.md`, wherever the installation keeps that file. All links are
-relative, because the manual may be served below a prefix or through a proxy.
+Source files are shown below `/repository/`. A `source` is a path in the repository, such as
+`docs/faults.md`, wherever the installation keeps that file. All links are relative, because the manual may
+be served below a prefix or through a proxy.
 """
 
 import os
 import posixpath
 import re
 from functools import cache
-from html import escape
+from html import escape, unescape
+from itertools import cycle
 from pathlib import Path, PurePosixPath
 from string import Template
+from textwrap import shorten
 from typing import Any, Final
-from urllib.parse import unquote, urlsplit
+from urllib.parse import unquote, urlencode, urlsplit
 
 from aiohttp import web
 from markdown_it.token import Token
 
-from faultlab_operator.manual import markup, pages
+from faultlab_operator.manual import markup, pages, topics
 from faultlab_operator.manual.diagrams import render_diagram
 
 _PICTURES: Final = (".png", ".gif", ".svg", ".jpg")
+_MAX_RESULTS: Final = 20
+_EXCERPT_LENGTH: Final = 240
 _WHEEL_FOLDERS: Final = {
     "docs": pages.WHEEL_FOLDER,
     "examples": "faultlab_cli/example_files",
@@ -37,12 +41,18 @@ _SOURCE: Final = re.compile(
 """The paths that may be shown. No segment begins with a dot, which excludes `..` and hidden files."""
 
 
-def build_response(address: str) -> web.StreamResponse:
-    """Returns the page, source file or picture at an address such as `systems/raft.html`, or a 404 page."""
+def build_response(address: str, query: str = "") -> web.StreamResponse:
+    """Returns the page, source file or picture at an address such as `systems/raft.html`, or a 404 page.
+
+    `search.html` lists what `faultlab docs` finds for the query.
+    """
     root = "/".join([".."] * address.count("/")) or "."
     if address == "learn/index.html":
-        # Lessons link to the site's exercises. This section says how to open them without the site.
+        # The lab's page links here for exercises, which the operator does not run.
         return web.Response(status=302, headers={"Location": f"{root}/course.html#exercises"})
+    if address == "search.html":
+        query = query[: topics.MAX_TOPIC_LENGTH]
+        return _respond(_fill_template("Search", _render_results(query), root, query=query))
     name = address.removesuffix(".html")
     if name.startswith("repository/"):
         candidates = [name.removeprefix("repository/").removesuffix("/index")]
@@ -61,6 +71,36 @@ def _respond(page: str, status: int = 200) -> web.Response:
     return web.Response(text=page, status=status, content_type="text/html")
 
 
+def _render_results(query: str) -> str:
+    manual = _load_pages(pages.find_manual_folder())
+    items = ""
+    for anchor in topics.find(query, manual)[:_MAX_RESULTS]:
+        title = anchor.page.get_marks()[0].title
+        if anchor.mark and anchor.mark.level:
+            title += f" › {anchor.mark.title}"
+        items += f'<li><a href="{anchor.address}">{escape(title)}</a><br>{escape(_make_excerpt(anchor))}</li>'
+    if items:
+        return f'<h1>Search</h1><ol class="results">{items}</ol>'
+    similar = topics.suggest_topics(query, manual)
+    links = " or ".join(f'<a href="?{urlencode({"q": name})}">{escape(name)}</a>' for name in similar)
+    advice = f"Did you mean {links}?" if similar else "Try a page, a kind, a field, a check or a term."
+    return f"<h1>Search</h1><p>Nothing was found for “{escape(query)}”. {advice}</p>"
+
+
+def _make_excerpt(anchor: topics.Anchor) -> str:
+    """Returns a table's row, or the beginning of a section, as plain text."""
+    lines = pages.strip_markup(anchor.extract_markdown()).splitlines()
+    if lines[0].startswith("|"):
+        lines = [" · ".join(filter(str.strip, lines[-1].split("|")))]
+    prose = " ".join(line for line in lines if not line.startswith(("#", "|", "<!--")))
+    return shorten(unescape(re.sub(r"<br>|</?code>|[*\\]", " ", prose)), _EXCERPT_LENGTH, placeholder=" …")
+
+
+@cache
+def _load_pages(manual: Path) -> list[pages.Page]:
+    return pages.read_pages(manual)
+
+
 def _find_file(source: str) -> Path | None:
     """Returns this installation's file or folder, or None if it has none or must not show it.
 
@@ -76,7 +116,7 @@ def _find_file(source: str) -> Path | None:
 def _list_linked_sources(manual: Path) -> set[PurePosixPath]:
     """Returns the manual's folder, and the files and folders that its links lead to, directly or not."""
     linked = {PurePosixPath("docs")}
-    unread = [(f"docs/{page.path}", page.text) for page in pages.read_pages(manual)]
+    unread = [(f"docs/{page.path}", page.text) for page in _load_pages(manual)]
     while unread:
         source, text = unread.pop()
         for link in set(re.findall(r"\]\(([^#):]+)[#)]", text)):
@@ -144,23 +184,43 @@ def _render_page(source: str, text: str, root: str) -> str:
     tokens = markup.parse_page(text)
     title = source
     contents = ""
+    heads: list[str] = []
+    labels = cycle(heads)
     for index, token in enumerate(tokens):
         _rewrite_links(source, token.children or [], root)
         if token.info == "mermaid" and (diagram := render_diagram(token.content)):
             tokens[index] = Token("html_block", "", 0, content=diagram)
+        elif token.type == "table_open":
+            heads = []
+        elif token.type == "th_open":
+            heads.append(markup.extract_text(tokens[index + 1]))
+            labels = cycle(heads)
+        elif token.type == "td_open":
+            # A phone shows a row's cells below each other, each after its column's head.
+            token.attrs["data-label"] = next(labels)
         elif token.type == "heading_open":
             heading = escape(markup.extract_text(tokens[index + 1]))
             if token.tag == "h1":
                 title = heading
             else:
                 contents += f'<a class="{token.tag}" href="#{token.attrs["id"]}">{heading}</a>'
+    body = markup.PARSER.renderer.render(tokens, markup.PARSER.options, {})
+    return _fill_template(title, body, root, address=_find_address(source), contents=contents)
+
+
+def _fill_template(
+    title: str, body: str, root: str, *, address: str | None = None, contents: str = "", query: str = ""
+) -> str:
+    """Puts the menu and the search box around a page. Only the query is text; the rest is HTML."""
     navigation = _load_navigation(pages.find_manual_folder())
     return Template(Path(__file__).with_name("page.html").read_text(encoding="utf-8")).substitute(
         title=title,
         root=root,
-        navigation=_render_navigation(navigation, _find_address(source), root),
+        navigation=_render_navigation(navigation, address, root),
         contents=contents,
-        body=markup.PARSER.renderer.render(tokens, markup.PARSER.options, {}),
+        body=body,
+        query=escape(query),
+        max_length=topics.MAX_TOPIC_LENGTH,
     )
 
 
@@ -192,7 +252,7 @@ def _load_navigation(manual: Path) -> list[Any]:
         heading = re.search("^# (.+)", _read_as_markdown(source, file), re.MULTILINE)
         return _find_address(source), heading[1].replace("`", "") if heading else source
 
-    return markup.read_navigation(manual, describe_page)[0]
+    return markup.read_navigation(manual, describe_page)
 
 
 def _render_navigation(entries: list[Any], current: str | None, root: str) -> str:

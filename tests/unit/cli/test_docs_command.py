@@ -8,11 +8,12 @@ from urllib.parse import urlsplit
 import pytest
 from typer.testing import CliRunner, Result
 
-from faultlab_cli.docs import display, server, topics
+from faultlab_cli.docs import display, server
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
+from faultlab_cli.reference.fields import load_kinds
 from faultlab_cli.terminal import browser
-from faultlab_operator.manual import pages
+from faultlab_operator.manual import pages, topics
 
 from tests.support import ROOT
 
@@ -49,16 +50,7 @@ def manual(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
     monkeypatch.setattr(pages, "IMPORT_ROOT", tmp_path)
-    monkeypatch.setattr(display, "SITE", tmp_path / "site")
     monkeypatch.setenv("FAULTLAB_HOME", str(tmp_path / "home"))
-
-
-@pytest.fixture
-def site(tmp_path: Path) -> Path:
-    (tmp_path / "site" / "systems").mkdir(parents=True)
-    (tmp_path / "site" / "index.html").touch()
-    (tmp_path / "site" / "systems" / "raft.html").touch()
-    return tmp_path / "site"
 
 
 @pytest.fixture
@@ -82,6 +74,7 @@ def docs(*arguments: str) -> Result:
         ("raft#writes", "systems/raft#writes"),
         ("writesLost", "reference/checks#writesLost"),
         ("Split-Brain", "systems/raft#leases"),
+        ("brain never", "systems/raft#writes"),
     ],
 )
 def test_a_topic_is_a_page_a_heading_an_anchor_or_a_word(topic: str, place: str) -> None:
@@ -96,12 +89,22 @@ def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_refer
         "split brain": "concepts#split-brain",
         "splitBrain": "reference/checks#splitbrain",
         "CAP": "concepts#theorems",
-        "write a scenario": "tutorial/first-scenario",
+        "write a scenario": "reference/resources/scenario",
         "verdict": "verdicts",
         "glossary": "glossary",
         "Inconclusive": "inconclusive",
         "idleTarget": "inconclusive#idletarget",
-        "kind": "kubernetes#on-kind",
+        "kind": "kubernetes",
+        "electionTimeout": "reference/resources/raftcluster#spec-electiontimeout",
+        "RaftCluster.storage.size": "reference/resources/raftcluster#spec-storage-size",
+        "partition": "reference/resources/networkpartition",
+        "raft": "systems/raft",
+        "raft-security": "systems/raft",
+        "build-your-own": "your-own-node",
+        "find": "find",
+        "images": "reference/commands#faultlab-images",
+        "kubernetes": "kubernetes",
+        "your-own-client": "your-own-client",
         "run": "reference/commands#faultlab-run",
         "NetworkPartition": "reference/resources/networkpartition",
         "Scenario.spec.load.shape": "reference/resources/loadtest#spec-shape",
@@ -111,6 +114,17 @@ def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_refer
     assert {topic: topics.find(topic, manual)[0].name for topic in expected} == expected
     for word in topics.SYNONYMS:
         assert topics.find(word, manual), word
+
+
+@pytest.mark.slow
+def test_a_kinds_fields_lead_to_their_definitions() -> None:
+    manual = pages.read_pages(ROOT / "docs")
+    # Each search reads every page, so this takes the fields of a system and of a fault.
+    for kind in ("RaftCluster", "NetworkFault"):
+        for field in load_kinds()[kind].root.children["spec"].children.values():
+            found = topics.find(f"{kind}.{field.name}", manual)[0]
+            assert found.mark, field.name
+            assert found.mark.anchor.endswith(f"-{field.name.lower()}")
 
 
 def test_a_contributors_page_is_found_only_by_its_name(tmp_path: Path) -> None:
@@ -123,7 +137,6 @@ def test_a_contributors_page_is_found_only_by_its_name(tmp_path: Path) -> None:
     assert topics.find("ledger", manual) == []
 
 
-@pytest.mark.usefixtures("site")
 def test_a_pipe_gets_the_section_with_its_subsections() -> None:
     assert docs("reads").stdout == RAFT[RAFT.index("## Reads") : RAFT.index("\n## Writes")]
 
@@ -132,31 +145,6 @@ def test_a_row_of_a_table_comes_with_the_head() -> None:
     assert docs("writesLost").stdout == "| check | meaning |\n|---|---|\n| `writesLost` | they are gone |\n"
 
 
-def test_a_browser_gets_the_site_and_keeps_the_anchor(site: Path, opened: list[str], tmp_path: Path) -> None:
-    docs("raft")
-    docs("leases")
-    forward = tmp_path / "home" / "manual.html"
-    assert opened == [(site / "systems" / "raft.html").as_uri(), forward.as_uri()]
-    assert f'url={site.as_uri()}/systems/raft.html#leases"' in forward.read_text()
-    assert docs("--text").stdout == "# Home\n"
-    assert len(opened) == 2
-
-
-@pytest.mark.usefixtures("site")
-def test_the_home_page_is_served_for_the_lessons_even_if_the_usual_port_is_taken(
-    opened: list[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(server, "run_application", AsyncMock())
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        usual = taken.getsockname()[1]
-        monkeypatch.setattr(server, "PREFERRED_PORT", usual)
-        docs()
-    (address,) = map(urlsplit, opened)
-    assert (address.scheme, address.hostname, address.path) == ("http", "127.0.0.1", "/index.html")
-    assert address.port != usual
-
-
-@pytest.mark.usefixtures("site")
 def test_a_pipe_gets_the_home_page_and_no_server_even_on_a_desktop(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DISPLAY", ":0")
     monkeypatch.delenv("CI", raising=False)
@@ -164,7 +152,7 @@ def test_a_pipe_gets_the_home_page_and_no_server_even_on_a_desktop(monkeypatch: 
     assert docs().stdout == "# Home\n"
 
 
-def test_without_a_site_every_page_is_served(opened: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_browser_gets_the_page_at_its_anchor(opened: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(server, "run_application", AsyncMock())
     docs("leases")
     docs("leases", "--serve")
@@ -173,7 +161,7 @@ def test_without_a_site_every_page_is_served(opened: list[str], monkeypatch: pyt
     assert docs("raft", "--text").stdout == RAFT
 
 
-def test_pages_without_lessons_leave_the_courses_port_free(
+def test_the_manual_leaves_the_courses_port_free(
     opened: list[str], monkeypatch: pytest.MonkeyPatch, unused_tcp_port: int
 ) -> None:
     monkeypatch.setattr(server, "run_application", AsyncMock())
@@ -182,7 +170,6 @@ def test_pages_without_lessons_leave_the_courses_port_free(
     assert urlsplit(opened[0]).port != unused_tcp_port
 
 
-@pytest.mark.usefixtures("site")
 def test_a_port_that_is_taken_is_named() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(CliError, match="cannot listen"):
         docs("--serve", "--port", str(taken.getsockname()[1]))

@@ -1,4 +1,4 @@
-"""Without the built site, the manual is served as pages with working links, in a checkout and in a wheel."""
+"""The manual is served as pages with working links, in a checkout and in a wheel."""
 
 import re
 import shutil
@@ -18,6 +18,7 @@ from faultlab_cli.bundled.library import SCENARIOS
 from faultlab_cli.docs.server import build_manual_application
 from faultlab_operator.manual import pages
 from faultlab_operator.manual.diagrams import render_diagram
+from faultlab_operator.manual.topics import MAX_TOPIC_LENGTH
 
 from tests.support import ROOT
 
@@ -32,7 +33,7 @@ def site_packages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The files that pyproject.toml puts into a wheel, beside another package."""
     folder = tmp_path_factory.mktemp("site-packages")
     wheel = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["hatch"]["build"]["targets"]["wheel"]
-    excluded = {ROOT / name for name in (*wheel.get("exclude", ()), *wheel["artifacts"])}
+    excluded = {ROOT / name for name in wheel.get("exclude", ())}
 
     def ignore(parent: str, names: list[str]) -> list[str]:
         return [name for name in names if name == "__pycache__" or Path(parent, name) in excluded]
@@ -53,7 +54,7 @@ async def client(
     if request.param == "wheel":
         monkeypatch.setattr(pages, "IMPORT_ROOT", site_packages)
     app = web.Application()
-    app.add_subapp(PREFIX, build_manual_application(site=None))
+    app.add_subapp(PREFIX, build_manual_application())
     async with TestClient(TestServer(app)) as made:
         yield made
 
@@ -91,6 +92,30 @@ async def test_a_page_has_its_diagram_and_its_place_in_the_navigation(client: Cl
     assert '<figure class="sequence">' in page
     assert '<a href="../systems/raft.html" aria-current="page">' in page
     assert '<a href="../install.html">' in page
+
+
+async def test_an_exercise_leads_to_its_instructions(client: Client) -> None:
+    response = await client.get(f"{PREFIX}/learn/index.html")
+    assert response.url.path == f"{PREFIX}/course.html"
+    assert f'id="{response.real_url.fragment}"' in await response.text()
+
+
+async def search(client: Client, query: str) -> str:
+    response = await client.get(f"{PREFIX}/search.html", params={"q": query})
+    assert response.status == 200
+    assert "script-src" not in response.headers["Content-Security-Policy"]
+    return await response.text()
+
+
+async def test_a_misspelt_query_gets_a_link_to_the_right_one(client: Client) -> None:
+    assert '<a href="?q=NetworkPartition">' in await search(client, "NetwrokPartition")
+
+
+async def test_a_query_stays_text_and_is_cut_to_a_topics_length(client: Client) -> None:
+    page = await search(client, '"><qqq>$root' + "x" * 1000)
+    assert "<qqq>" not in page
+    assert page.count("&quot;&gt;&lt;qqq&gt;$root") == 2
+    assert "x" * MAX_TOPIC_LENGTH not in page
 
 
 async def test_a_source_file_is_shown_and_not_interpreted(client: Client) -> None:

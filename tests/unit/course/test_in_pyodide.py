@@ -14,7 +14,7 @@ from faultlab_course.lesson_calls import simulate
 
 from tests.support import ROOT
 
-PYTHON = ROOT / "operator/faultlab_operator/http/site/learn/python"
+PYTHON = ROOT / "build/site/learn/python"
 BROWSER = ROOT / "tools/site/browser"
 CALL_EACH = """
 import { readFileSync } from "node:fs";

@@ -101,13 +101,13 @@ def test_the_library_of_scenarios_is_where_the_operator_searches_for_it() -> Non
 
 
 @pytest.mark.usefixtures("image")
-def test_the_manual_can_be_rendered_without_its_site() -> None:
+def test_the_manual_can_be_rendered_and_searched() -> None:
     probe = (
         "from faultlab_operator.manual.rendering import build_response\n"
-        "print(build_response('faults.html').status)"
+        "print(build_response('faults.html').status, build_response('search.html', 'raft').status)"
     )
     answer = inside("python", "-c", probe)
-    assert answer.stdout == "200\n", answer.stderr
+    assert answer.stdout == "200 200\n", answer.stderr
 
 
 @pytest.mark.usefixtures("image")

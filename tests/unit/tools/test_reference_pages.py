@@ -12,7 +12,6 @@ import typer
 import yaml
 
 from faultlab_cli.bundled.library import SCENARIOS
-from faultlab_cli.docs.topics import Anchor, find_description
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.reference.checks import REQUEST_GROUP, explain_checks
@@ -21,6 +20,7 @@ from faultlab_cli.reference.paths import list_check_names
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.kinds import KINDS
 from faultlab_operator.manual.pages import EXPLICIT_ANCHOR, Page
+from faultlab_operator.manual.topics import Anchor, find_description
 from faultlab_operator.scenario import dry_run, manifests
 from faultlab_operator.scenario.resource import Scenario
 
@@ -49,7 +49,7 @@ def admission() -> Admission:
 
 
 def anchors(page: str) -> list[str]:
-    """Explicit ones, and those of headings for which GitHub and the site make the same."""
+    """Explicit ones, and those of headings for which GitHub and `faultlab docs` make the same."""
     outside_code = re.sub(r"^```.*?^```", "", page, flags=re.DOTALL | re.MULTILINE)
     headings = re.findall(r"^#+ ([-\w ,]+)$", outside_code, re.MULTILINE)
     slugs = [heading.lower().replace(",", "").replace(" ", "-") for heading in headings]

@@ -28,8 +28,8 @@ from faultlab_course.calls import CHECK_CALL, HARMLESS_CALLS
 from faultlab_course.cli.learn import progress
 from faultlab_course.http import engine
 from faultlab_course.http.player import Player, bind_calls
-from faultlab_operator.http import manual
 from faultlab_operator.http.guard import SAFE_METHODS, add_headers
+from faultlab_operator.http.manual import Manual
 
 TOKEN_HEADER: Final = "X-Faultlab-Token"
 _OPEN_PATHS: Final = frozenset(f"/learn/calls/{name}" for name in HARMLESS_CALLS)
@@ -61,7 +61,7 @@ def build_application(token: str) -> web.Application:
     app.on_response_prepare.append(add_headers)
     calls = bind_calls(app, HARMLESS_CALLS) | {CHECK_CALL: _check_exercise, "progress.sync": _sync_progress}
     app.add_routes(Player("local", calls).routes())
-    app.router.add_get("/{path:.*}", manual.Manual(manual.FOLDER).serve_file)
+    app.router.add_get("/{path:.*}", Manual().serve_file)
     return app
 
 

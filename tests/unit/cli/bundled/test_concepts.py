@@ -155,6 +155,6 @@ def test_a_wheel_has_the_page_where_it_is_searched_for(
     assert "docs" in wheel["only-include"]
     installed = tmp_path / wheel["sources"]["docs"]
     installed.mkdir(parents=True)
-    (installed / concepts.PAGE).write_text("# Concepts\n\n## Here\n\n- A **gadget** breaks (`cap`).\n")
+    (installed / "concepts.md").write_text("# Concepts\n\n## Here\n\n- A **gadget** breaks (`cap`).\n")
     monkeypatch.setattr("faultlab_operator.manual.pages.IMPORT_ROOT", tmp_path)
     assert search("gadgets") == ["cap"]

@@ -10,12 +10,11 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 from aiohttp.typedefs import Handler
 
-from faultlab_operator.http.guard import add_headers
-from faultlab_operator.http.manual import FOLDER, Manual
-
+from tests.support import ROOT
 from tests.unit.operator.http.browser import Browser
 
-LEARN = FOLDER / "learn"
+SITE = ROOT / "build" / "site"
+LEARN = SITE / "learn"
 TIMEOUT_S = 300
 """Pyodide needs five seconds of CPU to start, and a busy machine may give it few."""
 MAX_STEPS = 60
@@ -32,7 +31,7 @@ class Site:
 
 @asynccontextmanager
 async def serving_site() -> AsyncIterator[Site]:
-    """Serves the site with the operator's headers, and under a path, as GitHub Pages does."""
+    """Serves the site under a path, as GitHub Pages does."""
     site = Site()
     site.python_flows.set()
 
@@ -45,8 +44,7 @@ async def serving_site() -> AsyncIterator[Site]:
         return await handler(request)
 
     app = web.Application(middlewares=[withhold])
-    app.add_routes(Manual().routes())
-    app.on_response_prepare.append(add_headers)
+    app.router.add_static("/manual", SITE)
     async with TestServer(app) as server:
         site.address = str(server.make_url("/manual/learn/index.html"))
         try:

@@ -1,77 +1,71 @@
-"""The link from the lab's page to the manual is never dead."""
+"""The manual on the lab's page, in a real browser: on a phone and on paper."""
 
-import gzip
 from collections.abc import AsyncIterator
-from pathlib import Path
-from typing import Any
 
 import pytest
 import pytest_asyncio
 from aiohttp import web
-from aiohttp.test_utils import TestClient, TestServer
+from aiohttp.test_utils import TestServer
 
-from faultlab_operator.http.manual import POLICY, Manual
+from faultlab_operator.http.guard import add_headers
+from faultlab_operator.http.manual import Manual
+
+from tests.unit.operator.http.browser import CHROMIUM, Browser
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="needs Chromium")]
+
+PHONE_PX = 390
+PAPER_PX = 700
+FIELDS = "reference/resources/raftcluster.html"
 
 
 @pytest_asyncio.fixture
-async def lab(tmp_path: Path) -> AsyncIterator[TestClient[Any, Any]]:
+async def manual() -> AsyncIterator[str]:
     app = web.Application()
-    app.add_routes(Manual(tmp_path / "site").routes())
-    async with TestClient(TestServer(app)) as client:
-        yield client
+    app.add_routes(Manual().routes())
+    app.on_response_prepare.append(add_headers)
+    async with TestServer(app) as server:
+        yield str(server.make_url("/manual/"))
 
 
-@pytest.fixture
-def built(tmp_path: Path) -> None:
-    (tmp_path / "site" / "systems").mkdir(parents=True)
-    (tmp_path / "site" / "index.html").write_text("home")
-    (tmp_path / "site" / "systems" / "raft.html").write_text("raft")
-    (tmp_path / "beside.html").write_text("not of the site")
+async def open_page(chromium: Browser, address: str, width: int) -> None:
+    await chromium.send(
+        "Emulation.setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1, mobile=False
+    )
+    await chromium.open(address)
 
 
-async def test_without_the_site_the_pages_are_rendered(lab: TestClient[Any, Any]) -> None:
-    answer = await lab.get("/manual/")
-    assert answer.status == 200
-    assert 'href="./install.html"' in await answer.text()
-    assert answer.headers["Content-Security-Policy"] == POLICY
+async def list_cut(chromium: Browser, selector: str) -> list[str]:
+    """Returns the beginning of each element that is wider than its place."""
+    return await chromium.run(
+        f"[...document.querySelectorAll('{selector}')]"
+        ".filter(part => part.scrollWidth > part.clientWidth + 1).map(part => part.innerText.slice(0, 60))"
+    )
 
 
-async def test_without_the_site_an_exercise_leads_to_its_instructions(lab: TestClient[Any, Any]) -> None:
-    answer = await lab.get("/manual/learn/index.html")
-    assert answer.url.path == "/manual/course.html"
-    assert f'id="{answer.real_url.fragment}"' in await answer.text()
+async def test_a_phone_has_the_menu_in_the_middle_of_a_page(chromium: Browser, manual: str) -> None:
+    await open_page(chromium, f"{manual}{FIELDS}#status", PHONE_PX)
+    at_top = "document.elementFromPoint(100, 80).closest('nav, main').tagName"
+    assert await chromium.run(at_top) == "MAIN"
+    await chromium.run("document.elementFromPoint(330, 28).click()")
+    assert await chromium.run(at_top) == "NAV"
 
 
-@pytest.mark.usefixtures("built")
-async def test_the_site_is_served_and_may_ask_no_other_host(lab: TestClient[Any, Any]) -> None:
-    assert await (await lab.get("/manual/")).text() == "home"
-    answer = await lab.get("/manual/systems/raft.html")
-    assert (await answer.text(), answer.content_type) == ("raft", "text/html")
-    assert "default-src 'none'" in answer.headers["Content-Security-Policy"]
+async def test_a_search_on_a_phone_leads_to_a_fields_whole_definition(chromium: Browser, manual: str) -> None:
+    await open_page(chromium, f"{manual}systems/raft.html", PHONE_PX)
+    await chromium.run("document.querySelector('[type=search]').focus()")
+    await chromium.send("Input.insertText", text="electionTimeout")
+    await chromium.send("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r")
+    assert "starts an election" in await chromium.until("document.querySelector('.results li')?.innerText")
+    await chromium.run("document.querySelector('.results a').click()")
+    row = await chromium.until("document.querySelector(':target')?.closest('tr').innerText")
+    assert row.startswith("electionTimeout")
+    assert await list_cut(chromium, "html, table") == []
+    assert chromium.complaints == []
 
 
-@pytest.mark.usefixtures("built")
-async def test_a_browser_may_run_the_lessons_python(lab: TestClient[Any, Any], tmp_path: Path) -> None:
-    (tmp_path / "site" / "learn").mkdir()
-    for name in ("index.html", "python.wasm", "python.mjs"):
-        (tmp_path / "site" / "learn" / name).touch()
-    answers = [await lab.get(f"/manual/learn/{name}") for name in ("", "python.wasm", "python.mjs")]
-    assert [answer.content_type for answer in answers] == ["text/html", "application/wasm", "text/javascript"]
-    policy = answers[2].headers["Content-Security-Policy"]
-    assert "'wasm-unsafe-eval'" in policy
-    assert "'unsafe-eval'" not in policy
-
-
-@pytest.mark.usefixtures("built")
-async def test_a_file_that_is_only_stored_compressed_is_served(
-    lab: TestClient[Any, Any], tmp_path: Path
-) -> None:
-    (tmp_path / "site" / "python.wasm.gz").write_bytes(gzip.compress(b"\0asm"))
-    response = await lab.get("/manual/python.wasm")
-    assert (await response.read(), response.content_type) == (b"\0asm", "application/wasm")
-
-
-@pytest.mark.usefixtures("built")
-@pytest.mark.parametrize("path", ["gone.html", "systems", "..%2Fbeside.html", "x" * 300])
-async def test_nothing_else_is_served(lab: TestClient[Any, Any], path: str) -> None:
-    assert (await lab.get(f"/manual/{path}")).status == 404
+@pytest.mark.parametrize("page", ["reference/resources/scenario.html", "reference/commands.html"])
+async def test_print_cuts_no_code_and_no_table(chromium: Browser, manual: str, page: str) -> None:
+    await chromium.send("Emulation.setEmulatedMedia", media="print")
+    await open_page(chromium, manual + page, PAPER_PX)
+    assert await list_cut(chromium, "html, pre, table") == []

@@ -26,7 +26,6 @@ from faultlab_cli.terminal import browser
 from faultlab_course.cli.learn import progress, submission
 from faultlab_course.cli.learn.web_server import TOKEN_HEADER, build_application
 from faultlab_course.exercises import list_exercises
-from faultlab_operator.http import manual
 
 from tests.support.local_player import running_player
 from tests.support.polling import until
@@ -41,7 +40,6 @@ EXERCISE = list_exercises()[0]
 
 @pytest_asyncio.fixture
 async def client(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Client]:
-    monkeypatch.setattr(manual, "FOLDER", tmp_path / "no-site")
     monkeypatch.setenv("FAULTLAB_HOME", str(tmp_path / "home"))
     async with TestClient(TestServer(build_application(TOKEN))) as made:
         yield made

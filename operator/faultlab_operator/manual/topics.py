@@ -2,18 +2,28 @@
 
 import difflib
 import re
-from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Final
+from urllib.parse import quote
 
 from faultlab.terms import normalize_term, split_words
-from faultlab_cli.bundled.concepts import PAGE as CONCEPTS
-from faultlab_operator.manual.pages import EXPLICIT_ANCHOR, INDEX, Mark, Page, is_for_contributors
+from faultlab_operator.manual.pages import (
+    CONCEPTS,
+    EXPLICIT_ANCHOR,
+    INDEX,
+    Mark,
+    Page,
+    is_for_contributors,
+    pad_words,
+    to_html_path,
+)
 
 MAX_TOPIC_LENGTH: Final = 200
-"""The length limit of a topic, in characters."""
+"""The length limit of a topic, in characters. It bounds the cost of a search, which needs no token."""
 REFERENCE: Final = "reference"
+RESOURCES: Final = "reference/resources/"
 CHECKS: Final = "reference/checks"
 BACKGROUND_PREFIXES: Final = ("benchmarks", "upgrading")
 """The name prefixes of pages that a newcomer is rarely looking for."""
@@ -24,14 +34,17 @@ SYNONYMS: Final = {
     "setup": "install",
     "upgrade": "upgrading",
     "k8s": "kubernetes",
+    "kind": "kubernetes",
     "cli": "command-line",
     "examples": "reference/scenarios",
     "locust": "load",
-    "simulation": "raft-simulation",
-    "simulator": "raft-simulation",
-    "writeascenario": "first-scenario",
-    "dashboard": "load#locusts-page",
-    "partition": "network partition",
+    "simulation": "faultlab sim",
+    "simulator": "faultlab sim",
+    "writeascenario": "Scenario",
+    "dashboard": "load",
+    "partition": "NetworkPartition",
+    "buildyourown": "your-own-node",
+    "raftsecurity": "raft",
 }
 """Maps common words to the topics under which the manual covers them."""
 _SHARED_LINK: Final = re.compile(r'((?:<a id="[^"]+"></a>)+)\[`[^`]+`\]\(([\w.]*)#([\w-]+)\)')
@@ -51,6 +64,11 @@ class Anchor:
     def name(self) -> str:
         """The topic that leads here."""
         return f"{self.page.name}#{self.mark.anchor}" if self.mark else self.page.name
+
+    @property
+    def address(self) -> str:
+        """The URL from the manual's root."""
+        return f"{to_html_path(self.page.path)}{f'#{quote(self.mark.anchor)}' if self.mark else ''}"
 
     def extract_markdown(self) -> str:
         """Returns the page, the section, or the table's row under the table's head."""
@@ -90,20 +108,26 @@ def find(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     guides = [page for page in pages if _is_guide(page)]
     others = [page for page in pages if not _is_guide(page)]
     is_one_word = " " not in topic
+    fields = _find_fields(topic, others) if is_one_word else []
+    # A status has fields such as `leader` and `term`, whose readers more likely mean the ordinary word.
+    is_name = not (topic.isalpha() and topic[1:].islower())
     ranked = [
         *_find_pages_by_name(topic, [*others, *guides] if is_one_word else guides),
         *(_find_sections_by_identifier(topic, [*others, *guides]) if is_one_word else ()),
+        *(field for field in fields if is_name or field.name.partition("#")[2].startswith("spec")),
         *_find_sections_by_title(topic, guides),
         *_find_definitions(topic, guides),
         *_find_sections_by_title(f"faultlab {topic}", others),
         *_find_sections_by_words(topic, guides),
+        *fields,
         *_find_pages_by_name(topic, others),
         *_find_sections_by_title(topic, others),
         *_find_pages_by_name(topic, for_contributors),
         *(_find_sections_by_identifier(topic, for_contributors) if "#" in topic else ()),
+        *_find_mentions(topic, pages),
     ]
     described = [find_description(anchor, pages) for anchor in _keep_first_per_page(ranked)]
-    return _keep_first_per_page(described) or _find_mentions(topic, pages)
+    return _keep_first_per_page(described)
 
 
 def find_description(anchor: Anchor, pages: Sequence[Page]) -> Anchor:
@@ -172,6 +196,22 @@ def _find_sections_by_identifier(topic: str, pages: Sequence[Page]) -> Iterator[
                 yield Anchor(page, mark)
 
 
+def _find_fields(topic: str, pages: Sequence[Page]) -> list[Anchor]:
+    """Finds a field by the end of its path, with or without its kind: `size`, `RaftCluster.storage.size`.
+
+    The fields of a spec come first, and of those the least nested.
+    """
+    path = topic.lower().replace(".", "-")
+    fields = []
+    for page in pages:
+        if page.name.startswith(RESOURCES):
+            ending = "-" + path.removeprefix(f"{page.path.stem}-")
+            marks = [mark for mark in page.get_marks() if not mark.level]
+            fields += [(page, mark) for mark in marks if f"-{mark.anchor}".endswith(ending)]
+    fields.sort(key=lambda field: (field[1].anchor.startswith("status"), field[1].anchor.count("-")))
+    return [Anchor(page, mark) for page, mark in fields]
+
+
 def _find_sections_by_title(topic: str, pages: Sequence[Page]) -> Iterator[Anchor]:
     """Yields the sections whose title equals the topic, or has the same word stems."""
     key = _normalize(topic)
@@ -215,21 +255,21 @@ def _find_sections_by_words(topic: str, pages: Sequence[Page]) -> list[Anchor]:
 
 
 def _find_mentions(topic: str, pages: Sequence[Page]) -> list[Anchor]:
-    """Returns each page's section that mentions the topic most. Guides come first, by their mentions."""
-    phrase = r"[\s-]+".join(map(re.escape, re.split(r"[\s-]+", topic)))
-    mention = re.compile(rf"(?<!\w){phrase}s?(?!\w)", re.IGNORECASE)
+    """Returns the sections that have all words of the topic.
+
+    Those with the whole phrase come first, then those of guides, then those that mention it most.
+    """
+    phrase = pad_words(topic)
+    words = set(map(pad_words, _list_significant_words(topic)))
     scored = []
     for page in pages:
-        counts = Counter(_find_heading_above(page, match.start()) for match in mention.finditer(page.text))
-        if counts:
-            scored.append(
-                (
-                    not _is_guide(page),
-                    -counts.total(),
-                    _make_section_anchor(page, counts.most_common(1)[0][0]),
+        for mark, text in page.section_words.items():
+            if words and all(word in text for word in words):
+                mentions = text.count(phrase) or min(map(text.count, words))
+                scored.append(
+                    (phrase not in text, not _is_guide(page), -mentions, _make_section_anchor(page, mark))
                 )
-            )
-    return [anchor for *_, anchor in sorted(scored, key=lambda entry: entry[:2])]
+    return [anchor for *_, anchor in sorted(scored, key=lambda entry: entry[:3])]
 
 
 def _find_heading_above(page: Page, offset: int) -> Mark | None:
@@ -266,10 +306,14 @@ def _sort_in_reading_order(pages: Sequence[Page]) -> list[Page]:
     return sorted(pages, key=rank_page)
 
 
-def _stem_words(text: str) -> list[str]:
+def _list_significant_words(text: str) -> list[str]:
+    return [word for word in split_words(text) if word not in _FILLER_WORDS]
+
+
+@lru_cache(maxsize=8192)  # Each search stems every title several times.
+def _stem_words(text: str) -> tuple[str, ...]:
     """Returns the significant words without their endings, so `How to install` equals `Installation`."""
-    words = [word for word in split_words(text) if word not in _FILLER_WORDS]
-    return [re.sub(r"(?<=\w{3})(ation|ing|e)$", "", word) for word in words]
+    return tuple(re.sub(r"(?<=\w{3})(ation|ing|e)$", "", word) for word in _list_significant_words(text))
 
 
 def _keep_first_per_page(anchors: Iterable[Anchor]) -> list[Anchor]:
