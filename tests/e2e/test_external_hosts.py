@@ -161,7 +161,8 @@ def _a_cut_to_everything_leaves_the_cluster_alone(lab: Lab, namespace: str) -> N
 
 
 def _a_run_shows_the_cut_host(address: str, lab: Lab, namespace: str, folder: Path) -> None:
-    documented = yaml.safe_load(blocks("faults/external-hosts.md", "yaml")[0])
+    (block,) = (block for block in blocks("fault-kinds.md", "yaml") if "externalHosts" in block)
+    documented = yaml.safe_load(block)
     documented["metadata"]["namespace"] = namespace
     scenario = folder / "scenario.yaml"
     scenario.write_text(yaml.safe_dump(documented))

@@ -10,7 +10,7 @@ from tests.support import ROOT
 
 DOCS = ROOT / "docs"
 HOW_TO_PARTS = ("Home", "Test a service", "Test a store", "Run the lab")
-OTHER_HOW_TOS = ("chaos-mesh.md", "diagnostics.md")
+OTHER_HOW_TOS = ("chaos-mesh.md",)
 COMMAND = re.compile(
     r"^    ((?:faultlab|kubectl|helm|make|docker|kind|pipx?|uv|source) .*|\w+=\$\(.*)$", re.M
 )

@@ -85,3 +85,11 @@ def test_the_manifests_on_the_page_for_services_are_valid() -> None:
                         admission.admit(manifest | {"kind": part["kind"], "spec": part["spec"]})["kind"]
                     )
     assert kinds == {"Deployment", "Service", "Scenario", "ExistingSystem", "ProcessFault"}
+
+
+def test_the_page_on_kinds_of_fault_has_a_valid_manifest_of_each() -> None:
+    admission = Admission("faultlab")
+    documents = map(yaml.safe_load, manual_pages.blocks("fault-kinds.md", "yaml"))
+    shown = {admission.admit(document)["kind"] for document in documents if "kind" in document}
+    faults = {yaml.safe_load(file.read_text())["kind"] for file in (ROOT / "chaos/faults").glob("*.yaml")}
+    assert shown - {"Scenario"} == faults - {"NodeFault"}  # It has a page of its own.
