@@ -42,7 +42,7 @@ SYNONYMS: Final = {
     "simulator": "faultlab sim",
     "writeascenario": "Scenario",
     "dashboard": "load",
-    "partition": "NetworkPartition",
+    "partition": "fault-kinds#partition",
     "buildyourown": "your-own-node",
     "raftsecurity": "raft",
 }

@@ -97,7 +97,7 @@ def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_refer
         "kind": "kubernetes",
         "electionTimeout": "reference/resources/raftcluster#spec-electiontimeout",
         "RaftCluster.storage.size": "reference/resources/raftcluster#spec-storage-size",
-        "partition": "reference/resources/networkpartition",
+        "partition": "fault-kinds#partition",
         "raft": "systems/raft",
         "raft-security": "systems/raft",
         "build-your-own": "your-own-node",
