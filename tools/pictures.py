@@ -94,13 +94,13 @@ async def seek(page: Browser, share: float) -> None:
 
 
 async def show_the_demo(page: Browser, work: Path, address: str) -> None:
-    await visit(page, (work / "demo" / "report.html").as_uri(), ".member", 1100, 1000)
-    (await take_screenshot(page)).save(IMAGES / "report.png", optimize=True)
-
     runs = await page.run(
         "fetch(`v1/runs?session=${localStorage['faultlab-session']}`).then(answer => answer.json())"
     )
     (uid,) = (run["uid"] for run in runs["runs"] if run["name"] == DEMO)
+    await visit(page, (work / "demo" / "report.html").as_uri(), ".member", 1100, 1000)
+    (await take_screenshot(page)).save(IMAGES / "report.png", optimize=True)
+
     await visit(page, f"{address}?run={uid}", ".member", 1200, 900)
     await page.until(f"{SLIDER}.max > 100", 60)
     # The replay starts by itself, and would undo a seek that came before that.
