@@ -3,6 +3,8 @@
 It has names, numbers, quoted text, `true` and `false`; `+ - * /`; `< <= == != >= >`, also chained;
 `in (a, b)` and `not in`; `and`, `or`, `not`; `abs`, `min`, `max`; and `has(name)`, whether the run has that
 fact. Python's parser reads it, and Python never runs it.
+
+Students choose settings and seeds, so a fixed answer key would sooner or later contradict the run.
 """
 
 import ast

@@ -1,4 +1,4 @@
-"""The format of a lesson's TOML file, with its limits. `docs/add-a-lesson.md` explains it."""
+"""The format of a lesson's TOML file, with its limits. See docs/contributing/add-a-lesson.md."""
 
 import string
 from collections.abc import Mapping

@@ -3,6 +3,9 @@
 A panel holds only what the run has at that step. Players draw it, and mark what differs from the step before.
 They match panels by their `title`, and rows, logs and quorums by their `name`, so those must stay the same
 from step to step.
+
+A drawing for each lesson would contradict the run after a change of settings, and a program for each system
+would have to be written for both the page and the terminal.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

@@ -5,7 +5,17 @@
     kopf run --module faultlab_operator.handlers --all-namespaces
 
 The event handlers only fill a cache, whose changes wake the reconcilers (`watch.py`). They write nothing, so
-kopf puts no finalizer and no annotation on any object. docs/decisions/operator.md gives the reasons.
+kopf puts no finalizer and no annotation on any object.
+
+The lab has its own code for four things that kopf also offers:
+
+- The queue (`core/queue.py`). Only an object's own events feed kopf's, but a member's news must wake it too.
+- Retries. kopf never retries an event handler, and its timers and daemons add a finalizer.
+- Leader election (`core/leader.py`). kopf's peering needs CRDs, and is not checked before each write.
+- Events (`kube/events.py`). kopf neither counts repetitions nor masks secrets.
+
+With kopf's `--namespace`, name the served namespaces and the operator's own, and also write the served ones
+in `FAULTLAB_NAMESPACES`.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""A world that runs one scenario after another holds no more in the end than after its first hour."""
+"""A world that runs one scenario after another holds no more in the end than after its first hour.
+
+The operator keeps the last hour's changes for the live page, so its memory grows for that long. The test
+therefore compares the two periods that follow.
+"""
 
 import json
 import os

@@ -3,6 +3,10 @@
 A DaemonSet's pod terminates for one of two reasons. If it is replaced (a rollout, a deleted pod), the next
 agent adopts the active faults, so they must not be healed. If the lab is uninstalled, no agent follows, and
 anything left in a pod's network would stay for the pod's lifetime.
+
+Both the DaemonSet and its namespace are read, because Kubernetes 1.33 and later delete a namespace's pods
+first. Silence more likely means a network problem, since an uninstall needs the API server. With a broken
+role, every rollout looks like an uninstall.
 """
 
 import asyncio

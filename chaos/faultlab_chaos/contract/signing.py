@@ -8,6 +8,8 @@ each nonce only once. So no clocks have to agree, and a restarted agent has noth
 
 A well-signed request with any other challenge gets 428, with the current one in `CHALLENGE_HEADER`.
 Requests are not encrypted, and responses are not signed.
+
+TLS would hide the requests too, but needs a certificate to issue and renew.
 """
 
 import hashlib

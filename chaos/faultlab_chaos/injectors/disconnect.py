@@ -4,6 +4,8 @@
 Docker Desktop and RHEL lack. A copy needs only the right to trace the process. See pidfd_getfd(2).
 
 Without that right, a fault is refused only if there is an older connection to reset.
+
+A `reject` rule would tell an idle caller only at its next request, and lose that request.
 """
 
 import errno

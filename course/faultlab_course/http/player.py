@@ -5,6 +5,8 @@ lessons, the exercises and the student's progress.
 
 - `GET /learn/FILE`: a file that `make page` has built.
 - `POST /learn/calls/NAME` with a JSON object of arguments: the answer of `faultlab_course.calls`.
+
+The operator stores no progress, because it cannot tell its students apart. It never runs a student's code.
 """
 
 import functools

@@ -5,4 +5,7 @@ Fly.io for Gossip Glomers. This is an independent implementation.
 
 `run` drives a `workloads` file through the `router`, in real time with `processes` or in virtual time with
 any other host. The result is a `record`, which `judge` turns into findings.
+
+Maelstrom is under the EPL, so none of its code or text may be copied here. Students believe an explanation,
+so each piece of advice has a condition on the messages, the log or the exit code.
 """

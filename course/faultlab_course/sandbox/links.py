@@ -2,6 +2,8 @@
 
 #sandbox=raft&members=3&pre_vote=false&do=isolate+node-0,write+node-0,wait+600
 #sandbox=raft&challenge=figure-8
+
+The state is a function of the link, so a change to a protocol's timing can change what an old link shows.
 """
 
 from typing import Final, NamedTuple

@@ -10,4 +10,8 @@ Deliberate differences from Kubernetes:
 - CEL rules run without a cost limit. Schemas are checked for being structural only as far as this server
   relies on it.
 - Events are limited by number, besides expiring after an hour.
+
+The real control plane could run without root too. But it starts more slowly, needs more memory and a large
+download, and would still need a kubelet. The node calls this server's store in the same process, and a
+simulated run admits its manifests with that store on any operating system.
 """

@@ -2,6 +2,8 @@
 
 A Service's name resolves to its own address, that of a headless one to the addresses of its pods. A name with
 several addresses has a line for each.
+
+The file replaces a DNS server, which would be one more thing to keep running.
 """
 
 from collections.abc import Iterable, Mapping

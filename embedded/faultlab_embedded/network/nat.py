@@ -8,8 +8,11 @@
         }
     }
 
-The table is in the client's own network namespace (docs/decisions/embedded.md), so packets cross the
-bridge with the addresses of both pods.
+The table is in the client's own network namespace, so packets cross the bridge
+with the addresses of both pods.
+
+NAT on the bridge would need `br_netfilter`, which ordinary users cannot load. A proxy would hide the client's
+address, so faults could not tell who talks to whom.
 """
 
 import errno

@@ -1,4 +1,7 @@
-"""The server side of `holding`: counts the clients that keep the world alive."""
+"""The server side of `holding`: counts the clients that keep the world alive.
+
+Several runs may share a world, and a pid file or a counter would be wrong as soon as one of them died.
+"""
 
 import asyncio
 import os

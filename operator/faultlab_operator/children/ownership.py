@@ -1,4 +1,8 @@
-"""Tells a resource's own pods and volumes from those of a predecessor with the same name."""
+"""Tells a resource's own pods and volumes from those of a predecessor with the same name.
+
+Names and labels would also match a predecessor's terminating pods, so only the chain of owners counts. A
+system is a second owner of its volumes, so that the data survives when only the StatefulSet is deleted.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final

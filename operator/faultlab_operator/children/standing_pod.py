@@ -1,6 +1,9 @@
 """Keeps a single pod running under a fixed name, as a standing load or lock client needs.
 
 No controller of Kubernetes can do that: each of them adds a suffix to its pods' names.
+
+Such a pod is deleted by force if its node is lost. Never do that to a member: two processes with one name and
+different data could break a quorum.
 """
 
 from collections.abc import Sequence

@@ -2,7 +2,10 @@
 
 The operator does not know who wrote a fault. The chart's admission policies do, and they consult the
 cluster's authorizer. A fault that they have not checked needs the consent of each namespace that it names.
-See docs/decisions/permissions.md.
+
+A webhook would need certificates, and would block all writes while the operator is down. Consent is only the
+fallback, because it cannot tell two users apart. An object counts as checked only if it is younger than the
+policy and its binding, because CRDs outlive an uninstall. So a check that is added later needs a new policy.
 """
 
 from datetime import datetime, timedelta

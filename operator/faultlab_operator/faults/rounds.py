@@ -1,4 +1,8 @@
-"""Decides when the rounds of a fault with `schedule` or `repeat` begin. Does no I/O."""
+"""Decides when the rounds of a fault with `schedule` or `repeat` begin. Does no I/O.
+
+Such a fault resets its own status for each round. It creates no children, because the operator's writes
+bypass the admission policies, and deleting one object has to stop everything.
+"""
 
 from datetime import datetime, timedelta
 from typing import Final

@@ -7,6 +7,9 @@
 - Pass: everything expected is proven.
 
 A run that was aborted is a Fail if its requests broke an expectation until then, and never a Pass.
+
+A doubt about the load that arises during the faults rules out a Pass, but not a Fail, because the requests
+that were made are still proof.
 """
 
 from collections.abc import Sequence

@@ -10,6 +10,9 @@ of the machine that processes outside the run, including a hypervisor, took from
 - the lost time, in which the pods waited for a CPU, or the machine did not let the load run;
 - the delay of one request or outage: its lost time, up to what MAX_SCHEDULING_STEPS and MAX_SLOWDOWN allow;
 - a pod's delay: the lost time while that pod wanted a CPU nearly all the time, as during its start.
+
+An allowance for each check would excuse too little in one place and too much in another. The share is
+continuous, because a neighbour just below any line between busy and quiet would fail a sound service.
 """
 
 from bisect import bisect_right

@@ -2,6 +2,8 @@
 
 The operator creates the Secret at its first start; the agents' pods wait for it, and mount it. An existing
 Secret is never overwritten, because agents may be running with its key.
+
+This key is root on every node. So it never shares a Secret with the pages' token, which all users must read.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""The operator's leader lock: reads and writes a Lease in its namespace, by the rules of `core.leader`."""
+"""The operator's leader lock: reads and writes a Lease in its namespace, by the rules of `core.leader`.
+
+A node that is cut off keeps its operator while a successor starts, and two would renew and withdraw the same
+faults in turns. Faults expire sooner than the Lease, so an operator that stops releases it at once.
+"""
 
 import asyncio
 import logging

@@ -2,6 +2,8 @@
 
 A standing load records no history and belongs to no Scenario. All that outlives its pod is in the LoadTest's
 status. A new pod gets a copy of that, so the totals follow from the pod alone, in any operator process.
+
+The kubelet must not restart the pod, because that would revive a load that has met its `stop`.
 """
 
 from datetime import datetime

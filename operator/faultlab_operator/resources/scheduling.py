@@ -1,4 +1,8 @@
-"""The fields that say where the pods of a system or a load run, and with how much CPU and memory."""
+"""The fields that say where the pods of a system or a load run, and with how much CPU and memory.
+
+Kubernetes' schemas of affinity and spread would add many kilobytes to each CRD, and fall behind its releases.
+So the CRDs accept any object there, and the API server checks a pod in a dry run.
+"""
 
 from typing import Annotated, Any, Final
 

@@ -1,4 +1,9 @@
-"""Proves, before a copy's first pod starts, that it cannot reach systems of the user's."""
+"""Proves, before a copy's first pod starts, that it cannot reach systems of the user's.
+
+Searching the settings for hosts would miss an address in code or in an image. Silence alone could have any
+cause, so one pod calls one listener before and after the policy. The listener is in the copy's namespace, so
+the proof sends nothing to anybody else's address.
+"""
 
 import time
 from collections.abc import Callable

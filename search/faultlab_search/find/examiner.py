@@ -3,6 +3,9 @@
 A failure is a suspect. It becomes a finding if a run of the same length without the fault lacks it, and a
 run with full periods fails the same check again. Both begin on a healthy subject, before any other fault.
 A few failed requests may be chance, and so have to occur in two full runs.
+
+A suspect is confirmed at once, so that a user who stops early has a reproducer. A leak needs a run that
+repeats the fault, because a pool that grows once is sound.
 """
 
 import math

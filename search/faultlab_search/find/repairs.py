@@ -1,4 +1,7 @@
-"""Keeps a running subject healthy between the faults of a search."""
+"""Keeps a running subject healthy between the faults of a search.
+
+A damaged copy is started afresh, because a restart leaves a poisonous message or a backlog in place.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import Final

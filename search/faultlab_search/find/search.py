@@ -2,6 +2,10 @@
 
 It watches the system without faults, screens each fault in a short run, and shrinks the reproducers. What is
 left of a budget goes to the survived faults at full length, and to pairs.
+
+Ten minutes hold about 30 runs, and a search that learns from its runs would need hundreds. Most real failures
+need only one or two faults, so the search goes through a fixed catalogue of shapes. Runs are not parallel,
+because they would share the system's pods, or starve each other of CPU.
 """
 
 import contextlib

@@ -1,6 +1,10 @@
 """Turns an experiment into a Scenario: its faults, and what is expected under them. Pure.
 
 What only `find` needs is imported on first use, so that `try` starts quickly.
+
+A screening run has one shape. Several under one load would save the start of each run, but a fixed timeline
+cannot wait for a slow recovery, and lasting damage would spoil the rest of it. Recovery has one generous
+bound and ends the wait early, so a circuit breaker may stay open for a while, and no verdict is overruled.
 """
 
 import copy

@@ -1,4 +1,4 @@
-"""Which faults a summary blames, by the table in docs/decisions/verdicts.md#which-fault-is-blamed.
+"""Which faults a summary blames, by the rule of the judge's `summary/blame.py`.
 
 Lost writes, stale reads and broken orders are dated here, each with every time at which it may have begun. A
 summary is rejected only if no choice among those times, and no dating of other damage, would give it.

@@ -110,7 +110,7 @@ export function drawList(source: Source, contents: Contents, exercises: Exercise
         ? [el("ul", { class: "entries" }, ...exercises.list.map(drawExerciseItem))]
         : [el("p", {}, "The lab does not run your code. This command opens them on your own machine:"), drawLabCommand("faultlab learn --web")]),
     el("section", { class: "card" }, el("h2", {}, "Build your own"),
-      el("p", {}, "Write a node in any language, and take it ", el("a", { href: `${source.manual}build-your-own.html` }, "from echo to a replicated log"), "."),
+      el("p", {}, "Write a node in any language, and take it ", el("a", { href: `${source.manual}your-own-node.html` }, "from echo to a replicated log"), "."),
       drawLabCommand("faultlab test --init python")),
     el("section", {}, el("h2", {}, "Three ways into the lab"),
       drawWaysIn({ see: source.failover, learn: makeLessonLink((next ?? listLessons(contents)[0])?.name ?? ""), test: `${source.manual}your-own-service.html` })),

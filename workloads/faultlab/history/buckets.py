@@ -1,6 +1,9 @@
 """Operations in numbered buckets on disk, so that only one bucket at a time has to be in memory.
 
 The file is in the temporary directory (TMPDIR) and has no name: it disappears however the process ends.
+
+It holds `marshal` blocks, and forked workers inherit it. SQLite would need each value encoded separately, and
+a connection for each worker.
 """
 
 import marshal

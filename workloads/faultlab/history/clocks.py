@@ -8,6 +8,9 @@ A round trip shows that the source read its clock after the question was sent, a
 - The offset: the event's lies between those of the best round trips on either side. That holds if the clocks
   drift by at most `MAX_DRIFT_PPM`, apart from any change in one direction, such as a jump or a pause. It is
   not used where the two round trips contradict each other.
+
+Wall clocks are not used, since nothing proves how well they agree. A change of a clock that comes and goes
+between two round trips cannot be seen.
 """
 
 import functools

@@ -8,6 +8,8 @@ block in LOCKWAIT, which wakes only the next one; on members that lack the comma
 The fencing token is a log index at which the owner was first: the one that LOCKWAIT returns, or that of a
 session opened for the purpose. So each holder's token is greater than all earlier ones, whatever any clock
 says. Deadlines use log time, which only the leader's clock advances.
+
+Without a queue, the client that has just released the lock would usually get it again.
 """
 
 import math

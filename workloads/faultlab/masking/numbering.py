@@ -1,4 +1,7 @@
-"""Numbers the secrets in requests' names consistently across all processes of a load."""
+"""Numbers the secrets in requests' names consistently across all processes of a load.
+
+With one placeholder for all, endpoints would merge, which could hide one that always fails.
+"""
 
 import fcntl
 import hashlib

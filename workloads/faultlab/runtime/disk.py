@@ -8,6 +8,8 @@ five times as much.
 A job that fails ends the process. Linux may mark pages clean after a failed fsync, so trying again and
 going on could acknowledge what is not on disk (Rebello et al., "Can Applications Recover from fsync
 Failures?", ATC 2020). A restart reads back what is really there.
+
+Syncing on the loop would be a little faster, but a stalled disk would then cause an election.
 """
 
 import asyncio

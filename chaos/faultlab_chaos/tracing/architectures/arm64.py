@@ -1,4 +1,9 @@
-"""arm64: its system calls, registers and jumps."""
+"""arm64: its system calls, registers and jumps.
+
+Mapping pages restarts one waiting call with its whole timeout. If the tracer dies meanwhile, that thread
+keeps only the first 128 bits of its scalable vectors. `make test-arm64` boots a whole kernel, because QEMU's
+user mode has neither ptrace nor the kernel's vDSO.
+"""
 
 import errno
 import signal

@@ -1,4 +1,7 @@
-"""The shared mappings of files, through which a process can write without any system call."""
+"""The shared mappings of files, through which a process can write without any system call.
+
+A sync of such a file protects no other file. Otherwise Kafka, which often calls `msync`, would lose nothing.
+"""
 
 import os
 import re

@@ -1,4 +1,8 @@
-"""Follows a Locust file's imports, and finds the files and folders whose names are strings in that code."""
+"""Follows a Locust file's imports, and finds the files and folders whose names are strings in that code.
+
+Programs read files in too many ways to recognize the calls, and users can predict this rule. Sending the
+whole folder would often be too much, and would put the application's source into every copy of the run.
+"""
 
 import ast
 import itertools

@@ -165,7 +165,7 @@ def nodes_under_test(
     faultlab test --challenge 1 --bin ./node.py
     faultlab test -w broadcast --bin ./node --node-count 5 --time-limit 20 --rate 10 --nemesis partition
 
-    docs/build-your-own.md leads through the challenges, and docs/your-own-node.md has the protocol.
+    `faultlab docs your-own-node` has the protocol, and leads through the challenges.
     """
     from faultlab_course.cli.maelstrom import arguments as parsing
     from faultlab_course.maelstrom.errors import OptionError

@@ -41,7 +41,7 @@ def print_course(
     _print_wrapped("In a browser: faultlab learn --web, faultlab sandbox", bold=True)
     _print_wrapped("Take the lessons with moving pictures, or cause the faults yourself.")
     typer.echo()
-    _print_wrapped("Build your own: faultlab docs build-your-own", bold=True)
+    _print_wrapped("Build your own: faultlab docs your-own-node", bold=True)
     _print_wrapped("Write a node in any language, and take it from echo to a replicated log.")
     typer.echo()
     first_path = [lessons[name] for name in contents.first_path]

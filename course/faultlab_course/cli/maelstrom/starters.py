@@ -31,4 +31,4 @@ def write_starter(language: str, folder: Path) -> None:
     typer.echo(f"Wrote {' and '.join(sorted(sources))}. Now:\n")
     for step in NEXT_STEPS[language]:
         typer.echo(f"    {step}")
-    typer.echo("\n`faultlab docs build-your-own` leads through the challenges.")
+    typer.echo("\n`faultlab docs your-own-node` leads through the challenges.")

@@ -1,4 +1,7 @@
-"""Clients: each stays with one node, has one request open, and records it in the history."""
+"""Clients: each stays with one node, has one request open, and records it in the history.
+
+A malformed reply ends the run, since a rare one would otherwise go unnoticed.
+"""
 
 from collections.abc import Callable, Generator, Mapping
 from typing import Any, Final, NamedTuple

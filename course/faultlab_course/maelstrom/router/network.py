@@ -2,6 +2,8 @@
 
 Messages to and from clients take no time. All others have the latency. Faults touch only messages between
 nodes, and a cut drops a message when it would arrive.
+
+Faults go by a message's real sender, because a node may forward a request under its client's name.
 """
 
 from collections.abc import Callable

@@ -3,6 +3,8 @@
 `copy.deepcopy` is too slow, and would leave callbacks bound to the original. So a checkpoint is a pickle that
 also copies closures. It never leaves this process, and can therefore refer to code and to immutable objects
 instead of storing them.
+
+A simulated member must therefore be picklable, and a frozen `Struct` must hold nothing that changes.
 """
 
 import hashlib

@@ -1,6 +1,8 @@
 """The syntax of a Dockerfile: instructions, here-documents, quotes and variables. Pure.
 
 Functions raise ValueError for what Docker would reject too.
+
+No library fits: `dockerfile-parse` does not read here-documents, and `dockerfile` is archived.
 """
 
 import json

@@ -1,6 +1,9 @@
 """Interprets a folder's Dockerfile up to its last stage.
 
 Reads the folder, but changes and executes nothing.
+
+A RUN line would act on the user's own machine. The packages of several stages are merged, so a missing `COPY
+--from` can go unnoticed.
 """
 
 import copy

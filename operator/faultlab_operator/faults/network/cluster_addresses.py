@@ -1,4 +1,7 @@
-"""Collects the cluster's own addresses, which a fault on hosts outside it leaves alone."""
+"""Collects the cluster's own addresses, which a fault on hosts outside it leaves alone.
+
+Ranges alone fail where pods share a subnet with databases, and single addresses are late for a new pod.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Iterable, Iterator, Sequence

@@ -1,4 +1,8 @@
-"""A NetworkFault on hosts outside the cluster: finds their addresses, and proves it by real packets."""
+"""A NetworkFault on hosts outside the cluster: finds their addresses, and proves it by real packets.
+
+The host's owner has not agreed to be probed. Agents resolve the names inside the pods, because reading a
+pod's own DNS answers would miss those that it has cached.
+"""
 
 import asyncio
 import re

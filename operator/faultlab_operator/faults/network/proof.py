@@ -3,6 +3,9 @@
 Each path gets control datagrams, which bypass all network faults, and test datagrams for each effect (see
 `traffic.marking`). Both are timed by the same two clocks, so the offset between the nodes' clocks cancels.
 How often and how exactly the effects hit real traffic is the subject of `figures`.
+
+Probes are marked because it would take thousands of ordinary ones to show a loss of 0.1 %, and they could not
+tell overlapping faults apart.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""Resolves a NodeFault's aim to nodes, and finds the pods on them."""
+"""Resolves a NodeFault's aim to nodes, and finds the pods on them.
+
+After the choice only the status counts, because Kubernetes deletes the pods of a node that stays NotReady. A
+node has one NodeFault at a time: of two, neither could prove its own effect or its own heal.
+"""
 
 import asyncio
 import random

@@ -1,4 +1,9 @@
-"""PodFault: pods are deleted or evicted, or their workloads are restarted. No agent takes part."""
+"""PodFault: pods are deleted or evicted, or their workloads are restarted. No agent takes part.
+
+`duration` counts from the latest removal, because a fixed end would blame a service for its grace period or
+its number of replicas. The lab's page and the nemesis offer no PodFault, because the admission policy would
+not see who asked for it.
+"""
 
 from typing import Final
 

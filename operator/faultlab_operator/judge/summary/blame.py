@@ -2,6 +2,9 @@
 
 Each instance of damage, such as a lost write or a broken order, has a time at which it began. Its suspects
 are the faults in effect at that time. The suspects of the largest share of the damage are named.
+
+The fault that clients noticed most would be the wrong choice: a kill is loud, but the partition before it
+lost the writes.
 """
 
 import math

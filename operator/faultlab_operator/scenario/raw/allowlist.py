@@ -1,8 +1,12 @@
 """The allowlist of fields for raw Kubernetes manifests in a scenario. Pure.
 
 The operator creates them with its own rights, which a Scenario's author may not have. So the list says what
-is allowed, and a field that Kubernetes adds later is refused until somebody has reviewed it
-(docs/decisions/permissions.md). `manifests.py` fills in what the Pod Security level `restricted` requires.
+is allowed, and a field that Kubernetes adds later is refused until somebody has reviewed it.
+`manifests.py` fills in what the Pod Security level `restricted` requires.
+
+Unlike an admission policy, the list works on every cluster. Pods get no access to the node, no service
+account and no Secrets. They get no volume claims, because a StatefulSet adopts an existing claim with its
+data. Annotations could trigger unknown controllers. A pod's labels can still make it join another Service.
 """
 
 from collections.abc import Callable, Iterator, Mapping

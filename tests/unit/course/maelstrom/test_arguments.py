@@ -173,14 +173,14 @@ def test_a_wrong_option_is_refused_with_what_to_do(read, line, says):
 
 def test_the_commands_in_the_manual_are_accepted(read):
     Path("node.py").chmod(0o755)
-    text = (DOCS / "build-your-own.md").read_text() + (DOCS / "your-own-node.md").read_text()
+    text = (DOCS / "your-own-node.md").read_text()
     lines = re.findall(r"^    faultlab test (.*--bin.*)$", text, re.MULTILINE)
     assert len(lines) >= 5
     assert [job for job in map(read, lines) if not isinstance(job, Job)] == []
 
 
 def test_every_lesson_that_the_chapter_names_exists():
-    lists = re.findall(r"Lessons?:((?:\s*`[^`]+`,?)+)", (DOCS / "build-your-own.md").read_text())
+    lists = re.findall(r"Lessons?:((?:\s*`[^`]+`,?)+)", (DOCS / "your-own-node.md").read_text())
     named = set(re.findall("`([^`]+)`", "".join(lists)))
     assert len(named) >= 10
     assert named - set(catalogue.list_lesson_names()) == set()

@@ -157,7 +157,7 @@ def test_a_released_link_still_plays_to_the_same_end() -> None:
 
 
 def test_the_manual_names_every_action_setting_and_challenge_and_its_links_work() -> None:
-    page = (ROOT / "docs" / "sandbox.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "course.md").read_text(encoding="utf-8")
     settings = [setting for system in SYSTEMS.values() for setting in system.settings]
     names = [
         *VERBS,

@@ -1,4 +1,8 @@
-"""The dependency graph: session order, who read from whom, and the edges that a model derives."""
+"""The dependency graph: session order, who read from whom, and the edges that a model derives.
+
+Sets of writes are bit sets. Vector clocks would grow to thousands of entries, because each timeout starts a
+new process. The cost is quadratic in the number of writes.
+"""
 
 from collections import deque
 from collections.abc import Iterator

@@ -6,6 +6,8 @@ history has them, and the causal order otherwise.
 
 The guarantees say nothing about atomicity, so the steps of a transaction count one by one. Only a cas is left
 as a node that both reads and writes.
+
+One order for all sessions would blame `readYourWrites` for clients that disagree about concurrent writes.
 """
 
 from collections.abc import Hashable, Iterator

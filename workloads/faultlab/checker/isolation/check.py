@@ -1,4 +1,7 @@
-"""Decides which isolation levels a history meets. `valid` always rests on an order that was found."""
+"""Decides which isolation levels a history meets. `valid` always rests on an order that was found.
+
+The absence of a cycle is not enough: on registers, that passes histories which no execution explains.
+"""
 
 import time
 from collections.abc import Iterable, Iterator

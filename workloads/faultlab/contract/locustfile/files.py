@@ -1,6 +1,9 @@
 """The files of a load, as a manifest holds them.
 
 There are only paths and contents: no links, owners or modes, so nothing can point out of the load's folder.
+
+The files travel inside the Scenario, so its manifest reproduces the run, and nothing needs cleaning up. The
+price is a limit on their size, since a ConfigMap holds at most 1 MiB.
 """
 
 import base64

@@ -1,6 +1,8 @@
 """Locust's settings: how its configuration files are read, and which settings the lab keeps for itself.
 
 Locust's own parser is unusable: importing it patches the process, and a command line on macOS has no Locust.
+
+The lab's settings are removed instead of overridden, because no argument undoes `master = true`.
 """
 
 import json

@@ -3,6 +3,9 @@
 A listener may use any client, and may swallow that client's errors: `if not get(url).ok: lost.append(id)`
 takes a service that is down for one that has lost everything. So this traces the user's functions, as a
 debugger does, and looks at what their calls into libraries return or raise.
+
+With a decorator of the lab's, the file would no longer run in plain Locust, and patching the HTTP clients
+would leave out database drivers. Tracing begins after the users have stopped, so it changes no latency.
 """
 
 import inspect

@@ -4,6 +4,9 @@ An id has voted and acknowledged entries. If it came back without them, it could
 complete a majority that lacks a committed entry (paper, 5.2 and 5.4; thesis, 11.7.3 on lost disks). So an id
 never restarts with less data than it had. The member is replaced instead, and joins as an empty learner under
 a new id.
+
+Peers also refuse a known id under another data directory's uuid. Until the operator writes `initialState:
+existing`, that is the only protection, and it fails if the member reaches no peer that has met it.
 """
 
 from pathlib import Path

@@ -13,6 +13,8 @@ predecessor granted, and a holder that is paused or cut off delays a write for o
 This assumes that the nodes' monotonic clocks differ in rate by at most MAX_CLOCK_DRIFT, and that none stops
 while its process exists, as it does in a frozen virtual machine. A lease also ends by the key's deadline,
 which assumes that the leaders' wall clocks do not jump past that deadline during the lease.
+
+Leases in the leader's memory would save two log entries each, but a new leader would not know them.
 """
 
 from collections import Counter, defaultdict

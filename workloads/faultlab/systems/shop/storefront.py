@@ -1,4 +1,8 @@
-"""The customers' commands, which the orders service takes, and the audit of all databases."""
+"""The customers' commands, which the orders service takes, and the audit of all databases.
+
+The databases and the broker have no common snapshot, so the audit waits until every member is idle. A fixed
+pause would turn a slow machine into a violation.
+"""
 
 import re
 from typing import Any, Final, Protocol

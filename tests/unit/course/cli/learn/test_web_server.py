@@ -162,7 +162,7 @@ async def test_code_that_takes_too_long_is_stopped(client: Client, monkeypatch: 
 
 
 async def test_without_the_site_the_manuals_pages_are_rendered(client: Client) -> None:
-    assert "<h1 id=" in await (await client.get("/sandbox.html")).text()
+    assert "<h1 id=" in await (await client.get("/course.html")).text()
     assert (await client.get("/..%2FREADME.html")).status == 404
 
 

@@ -1,4 +1,7 @@
-"""A Locust master that counts what its workers report, and gives them no orders."""
+"""A Locust master that counts what its workers report, and gives them no orders.
+
+No verdict depends on it. It subclasses `MasterRunner` without the RPC server, so check it with a new Locust.
+"""
 
 from typing import Final
 

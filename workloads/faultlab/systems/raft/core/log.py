@@ -10,6 +10,8 @@ Entries between `offset` and the snapshot's index are a tail kept for followers 
 memory, `offset` may also pass the snapshot (`evict`); the entries between the two are then only on the disk.
 
 `applied` may exceed `commit` only as the result of a deliberate bug (`break_rule`): see `truncate`.
+
+A follower that needs an evicted entry gets a snapshot: reading it back would need an index and I/O in here.
 """
 
 from bisect import bisect_left, bisect_right

@@ -3,6 +3,8 @@
 The state machine reads no clock, so only a timestamped entry can expire a key (sessions.py). When a key is
 due, the leader appends a TICK entry before the requests that it is about to serve, or else within one timer
 tick. Without a leader nothing expires.
+
+If members hid keys by their own clocks, a key could reappear under a leader whose clock is behind.
 """
 
 from collections.abc import Callable

@@ -9,6 +9,8 @@ Once such a command is in the log, the state records the format version that it 
 (`KeyValueStore.log_version`, in snapshots too). From then on the gate is open for that version, whichever
 members are up. A member that is rolled back to an older version can no longer take part. The leader reports
 that in its log and status, and does not promote such a learner.
+
+The version is raised only by such a command, and never automatically, so that a rollback stays possible.
 """
 
 import logging

@@ -1,4 +1,8 @@
-"""Deterministic simulation of a Raft cluster under faults. Each run is determined by one seed."""
+"""Deterministic simulation of a Raft cluster under faults. Each run is determined by one seed.
+
+It hosts the real `RaftNode` with virtual time, links and files. Simulating only the core would miss the bugs
+in group commit, forwarding, snapshots and sessions, and whole processes are neither deterministic nor quick.
+"""
 
 from faultlab.sim.action import Action
 from faultlab.sim.outcome import SimulationOutcome

@@ -14,6 +14,10 @@ starts as zeros, and whatever a crash left after the log's end is zeroed before 
 
 One case is undetectable: the last group was synced, and afterwards the disk zeroed some of it or the file was
 cut. That is classified as torn (docs/contributing/raft-storage.md).
+
+Truncating damaged data could elect a leader that lacks a committed entry. See Pillai et al., "All File
+Systems Are Not Created Equal" (OSDI 2014), and Alagappan et al., "Protocol-Aware Recovery for Consensus-Based
+Storage" (FAST 2018).
 """
 
 from typing import Literal

@@ -9,6 +9,10 @@ These rules ensure that no token ever has two owners:
 - The source reopens its ranges only after the target has refused.
 
 A group takes part in one move at a time.
+
+Splitting a group in place is error-prone beside a membership change, so moving, splitting and merging are all
+moves of ranges between groups. Ownership depends only on the two logs, so the directory may be stale. Group
+ids are never reused, so leftover data cannot be mistaken for another group's.
 """
 
 from collections.abc import Callable

@@ -3,6 +3,8 @@
 Consuming has two halves, handling a message and acknowledging it, and a crash can come between them.
 Acknowledged first, the message is then lost (at most once). Acknowledged last, it comes again (at least
 once). A queue takes an acknowledgement for each message. A log has only an offset; see `LogPosition`.
+
+With one message at a time, a comparison with two-phase commit would measure the workers, not the protocol.
 """
 
 from collections.abc import Awaitable, Callable

@@ -1,4 +1,7 @@
-"""The driver of RabbitMQ: a quorum queue is the queue, and a stream is the log."""
+"""The driver of RabbitMQ: a quorum queue is the queue, and a stream is the log.
+
+It does not reconnect by itself, because the protocol must see a lost connection: messages then come again.
+"""
 
 import asyncio
 import logging

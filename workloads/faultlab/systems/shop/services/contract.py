@@ -1,4 +1,8 @@
-"""What a service consists of, and the ledger in which three of them record their effects."""
+"""What a service consists of, and the ledger in which three of them record their effects.
+
+A step is a list of SQL statements with guards instead of branches. So two-phase commit and sagas share it,
+and the simulator can run it on SQLite without a lock manager.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
