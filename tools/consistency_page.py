@@ -1,9 +1,10 @@
-"""Draws the hierarchy in docs/consistency.md from the folders of finished runs.
+"""Draws the hierarchy of consistency models from the folders of finished runs.
 
     python tools/consistency_page.py results/RUN...
 
 Each history is checked against each model. An arrow gets the name of the first run that separates its two
-models, so give the clearest runs first.
+models, so give the clearest runs first. `make generate` then copies the page to
+docs/reference/consistency-models.md.
 """
 
 import argparse
@@ -16,7 +17,7 @@ from faultlab.checker import check
 from faultlab_operator.judge.checks.consistency import run_consistency_check
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
 
-PAGE = Path(__file__).parent.parent / "docs" / "consistency.md"
+PAGE = Path(__file__).parent / "reference" / "prose" / "consistency-models.md"
 GUARANTEES = ("readYourWrites", "monotonicReads", "monotonicWrites", "writesFollowReads")
 IMPLIES = {
     "linearizable": ("sequential",),

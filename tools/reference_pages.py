@@ -19,6 +19,7 @@ def pages() -> dict[str, str]:
         "README.md": prose("index"),
         **resources.pages(),
         "checks.md": checks.page(),
+        "consistency-models.md": prose("consistency-models"),
         "scenarios.md": scenarios.page(),
         "commands.md": commands.page(),
         "workloads.md": workloads.page(),

@@ -283,6 +283,28 @@ def test_the_page(reader: Reader) -> None:
 def test_the_highest_rate(reader: Reader) -> None:
     assert "PASS" in reader.type("faultlab run raft-limit")
     assert last_verdict(reader)["limit"]["rate"]
+    (reader.folder / "limit.yaml").write_text(blocks("highest-rate.md", "yaml")[0])
+    assert "PASS" in reader.type("faultlab run limit.yaml")
+
+
+def test_the_highest_rate_of_a_store_that_is_running(reader: Reader) -> None:
+    start_with_kubectl(reader)
+    reader.save("redis.yaml", yaml.safe_load(blocks("your-own-store.md", "yaml")[0])["spec"]["systems"][0])
+    reader.shell("kubectl create namespace mine; faultlab apply -f redis.yaml -n mine")
+    await_ready(reader, "mine", 1)
+    scenario, own = map(yaml.safe_load, blocks("highest-rate.md", "yaml"))
+    scenario["spec"]["systems"] = own["systems"]
+    scenario["spec"]["load"] |= own["load"]
+    reader.save("limit.yaml", scenario)
+    mine = {"NAMESPACE": "mine"}
+    reader.type("kubectl label namespace NAMESPACE faultlab.dev/chaos=enabled", instead=mine)
+    reader.type("faultlab run limit.yaml -n NAMESPACE", instead=mine)
+    assert last_verdict(reader)["limit"]["rate"]
+
+
+def test_a_run_keeps_locusts_report_and_its_seconds(reader: Reader) -> None:
+    reader.type("faultlab run raft-leader-partition")
+    assert {"locust.html", "seconds.csv"} <= {file.name for file in reader.folder.glob("results/*/*")}
 
 
 def test_a_locust_file_on_a_store(reader: Reader) -> None:
@@ -301,8 +323,15 @@ def test_a_long_run(reader: Reader) -> None:
     assert "PASS" in reader.type("faultlab judge night")
 
 
+def test_a_nemesis_with_overlapping_faults(reader: Reader) -> None:
+    reader.type(
+        "faultlab run nemesis-raft --set nemesis.overlap=true --set 'nemesis.targets=[minority,majority,all]'"
+    )
+    assert last_verdict(reader)["faults"]
+
+
 def test_a_nemesis_for_a_night(reader: Reader) -> None:
-    (command,) = blocks("long-runs.md", "sh")
+    (command,) = blocks("nemesis.md", "sh")
     assert "duration=8h" in command
     reader.shell(command.replace("duration=8h", "duration=2m"))
     assert last_verdict(reader)["faults"]

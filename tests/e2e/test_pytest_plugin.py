@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -113,7 +114,7 @@ def start(project: Path, *options: str, **variables: str) -> subprocess.Popen[by
 def test_the_documented_operator_is_tested_away_from_the_users_cluster_and_failures_explain_themselves(
     project: Path,
 ) -> None:
-    save_examples("testing-operators.md", project)
+    shutil.copytree(ROOT / "examples" / "greeter", project, dirs_exist_ok=True)
     (project / "test_more.py").write_text(MORE_TESTS)
     with socket.create_server(("127.0.0.1", 0)) as theirs:
         port = str(theirs.getsockname()[1])

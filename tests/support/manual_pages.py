@@ -9,8 +9,8 @@ import yaml
 from tests.support import ROOT
 
 DOCS = ROOT / "docs"
-HOW_TO_PARTS = ("Home", "Test a service", "Test a store", "Run the lab")
-OTHER_HOW_TOS = ("chaos-mesh.md",)
+HOW_TO_PARTS = ("Home", "Generate load", "Test a service", "Test a store", "Run the lab")
+OTHER_HOW_TOS = ("nemesis.md", "chaos-mesh.md")
 COMMAND = re.compile(
     r"^    ((?:faultlab|kubectl|helm|make|docker|kind|pipx?|uv|source) .*|\w+=\$\(.*)$", re.M
 )

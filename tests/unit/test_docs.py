@@ -84,7 +84,7 @@ def test_the_manifests_on_the_page_for_services_are_valid() -> None:
                     kinds.add(
                         admission.admit(manifest | {"kind": part["kind"], "spec": part["spec"]})["kind"]
                     )
-    assert kinds == {"Deployment", "Service", "Scenario", "ExistingSystem", "ProcessFault"}
+    assert kinds == {"Scenario", "ExistingSystem", "ProcessFault"}
 
 
 def test_the_page_on_kinds_of_fault_has_a_valid_manifest_of_each() -> None:

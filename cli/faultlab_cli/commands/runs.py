@@ -402,8 +402,8 @@ def check(
 
     type is invoke, then ok (it happened), fail (it certainly did not) or info (nobody knows); time is in
     nanoseconds. Jepsen's and Maelstrom's history.edn and Jepsen's logs work too. Files may be compressed
-    with gzip or zstd. docs/histories.md describes the format and the data types; docs/consistency.md the
-    consistency models, and the transaction formats of Elle, Plume and AWDIT.
+    with gzip or zstd. docs/histories.md describes the format, the data types and the transaction formats of
+    Elle, Plume and AWDIT; docs/reference/consistency-models.md the consistency models.
     """
     from faultlab.checker import cli
 

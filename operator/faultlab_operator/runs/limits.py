@@ -1,4 +1,4 @@
-"""The limits on the space and time that a run and its history may take (docs/long-runs.md)."""
+"""The limits on the space and time that a run and its history may take (docs/nemesis.md#long-runs)."""
 
 from collections.abc import Mapping
 from pathlib import Path

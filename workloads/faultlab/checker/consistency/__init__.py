@@ -1,4 +1,4 @@
-"""Consistency models weaker than linearizability; docs/consistency.md defines them.
+"""Consistency models weaker than linearizability; docs/reference/consistency-models.md defines them.
 
 `history` resolves which write each read observed, and `graph` orders operations by that and by their
 sessions. Each model adds edges of its own. A violation is a cycle, which `explain` describes.

@@ -1,8 +1,8 @@
 """The models as their definitions state them, decided by trying every order. Shares no code with the checker.
 
-The definitions are those of docs/consistency.md, which follows Lamport (sequential), Bouajjani et al. (the
-causal models), Terry et al. (the session guarantees), Biswas and Enea (the isolation levels) and Adya (a
-list's versions follow the commit order). A key is a list if its name is in upper case.
+The definitions are those of docs/reference/consistency-models.md, which follows Lamport (sequential),
+Bouajjani et al. (the causal models), Terry et al. (the session guarantees), Biswas and Enea (the isolation
+levels) and Adya (a list's versions follow the commit order). A key is a list if its name is in upper case.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence

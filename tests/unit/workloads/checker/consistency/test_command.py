@@ -50,7 +50,7 @@ def test_the_cycle_is_drawn_as_the_manual_shows_it(tmp_path: Path) -> None:
     assert result.exit_code == 1
     drawing = result.stdout.split("\n\n", 1)[1]
     assert "┌─▶ #1" in drawing
-    assert drawing in (ROOT / "docs/consistency.md").read_text()
+    assert drawing in (ROOT / "docs/reference/consistency-models.md").read_text()
 
 
 def test_a_stale_read_is_sequential_and_its_cycle_needs_real_time(tmp_path: Path) -> None:
