@@ -1,4 +1,4 @@
-"""Writes the table of docs/systems/isolation.md, levels against anomalies, from the results of real runs.
+"""Writes docs/reference/isolation-levels.md, a table of levels against anomalies, from real runs.
 
 The results are kept in isolation_table.json. `--run` replaces them all by new runs in the embedded world,
 which takes about six minutes. `--from DIR ...` replaces each by the last of those stored runs that fits it.
@@ -22,9 +22,9 @@ from faultlab_operator.judge.verdict_file import read_verdict
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.reading import read_record
 
-PAGE: Final = Path(__file__).parents[1] / "docs" / "systems" / "isolation.md"
+PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "isolation-levels.md"
 RESULTS: Final = Path(__file__).with_suffix(".json")
-MARK: Final = "<!-- From here on, `make generate` writes this page from tools/isolation_table.json. -->"
+MARK: Final = "<!-- `make generate` writes this page from tools/isolation_table.json. -->"
 LEVELS: Final = {
     "readCommitted": "read committed",
     "repeatableRead": "repeatable read",
@@ -125,6 +125,11 @@ def page() -> str:
         rows.append([title, *row])
     lines = [
         MARK,
+        "# Isolation levels against anomalies",
+        "",
+        "The table shows which anomalies PostgreSQL allows at each level. Its repeatable read is what the",
+        "literature calls snapshot isolation. You can",
+        "[run the scenarios yourself](../systems/others.md#isolation-levels), or test your own database.",
         "",
         *(f"| {' | '.join(row)} |" for row in rows),
         "",
@@ -133,7 +138,7 @@ def page() -> str:
         "A replica refuses serializable transactions, so at that level all readers use the primary.",
         "`.venv/bin/python tools/isolation_table.py --run` repeats the runs.",
     ]
-    return PAGE.read_text(encoding="utf-8").partition(MARK)[0] + "\n".join(lines) + "\n"
+    return "\n".join(lines) + "\n"
 
 
 def _run(live: Live, folder: Path) -> Path:

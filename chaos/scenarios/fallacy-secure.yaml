@@ -2,7 +2,7 @@
 #
 #   faultlab run fallacy-secure
 #
-# With a password, after creating the Secret in docs/systems/raft-security.md:
+# With a password, after creating the Secret in docs/systems/raft.md#raft-security:
 #
 #   faultlab run fallacy-secure --set clientAuth.secretName=login --set load.clientAuth.secretName=login --set expect.0.forbidden=true
 apiVersion: faultlab.dev/v1alpha1

@@ -105,7 +105,10 @@ def test_a_system_has_one_name_everywhere() -> None:
     assert folders(ROOT / "workloads/faultlab/systems") == names
     assert folders(ROOT / "tests/unit/workloads/systems") <= names
     assert folders(ROOT / "tests/unit/operator/systems") - {"existing"} <= names
-    assert {page.stem for page in (ROOT / "docs/systems").glob("*.md")} >= names
+    pages = {page.stem for page in (ROOT / "docs/systems").glob("*.md")}
+    # A section's heading begins with the system's name, as in "Multi-leader replication".
+    sections = re.findall(r"^## ([\w-]+)", (ROOT / "docs/systems/others.md").read_text(), re.M)
+    assert pages | {section.lower().replace("-", "") for section in sections} >= names
     drawings = [system.display.drawing for system in SYSTEMS.values() if system.display.drawing]
     assert {drawing.picture for drawing in drawings if drawing.picture} <= names
 

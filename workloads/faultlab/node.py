@@ -284,7 +284,7 @@ PROGRAMS: Final = {
             _add_member_arguments,
             config_help='JSON, the same for all: {"cluster": "demo", "directory": ["demo-0"], "settings":'
             ' {"nodes": [{"address": {"name": "demo-0", "host": "10.0.0.1"}}, ...]}};'
-            " docs/reference/system-commands.md has a whole one",
+            " docs/systems/commands.md has a whole one",
         ),
         run=_run_shards,
     ),

@@ -44,7 +44,6 @@ SYNONYMS: Final = {
     "dashboard": "load",
     "partition": "fault-kinds#partition",
     "buildyourown": "your-own-node",
-    "raftsecurity": "raft",
 }
 """Maps common words to the topics under which the manual covers them."""
 _SHARED_LINK: Final = re.compile(r'((?:<a id="[^"]+"></a>)+)\[`[^`]+`\]\(([\w.]*)#([\w-]+)\)')

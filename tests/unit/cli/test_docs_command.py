@@ -99,7 +99,7 @@ def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_refer
         "RaftCluster.storage.size": "reference/resources/raftcluster#spec-storage-size",
         "partition": "fault-kinds#partition",
         "raft": "systems/raft",
-        "raft-security": "systems/raft",
+        "raft-security": "systems/raft#raft-security",
         "build-your-own": "your-own-node",
         "find": "find",
         "images": "reference/commands#faultlab-images",

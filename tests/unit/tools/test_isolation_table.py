@@ -1,4 +1,4 @@
-"""The table of docs/systems/isolation.md says what its runs found, and only runs that proved something."""
+"""docs/reference/isolation-levels.md says what its runs found, and only runs that proved something."""
 
 import runpy
 from types import SimpleNamespace

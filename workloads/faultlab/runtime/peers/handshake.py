@@ -17,7 +17,7 @@ WELCOME is empty unless the answering side asks for logical clocks. Releases wit
 and never ask, so members with and without clocks work together during a rollout.
 
 A key protects the handshake alone: what follows is neither encrypted nor signed
-(docs/systems/raft-security.md).
+(docs/systems/raft.md#raft-security).
 """
 
 import hashlib

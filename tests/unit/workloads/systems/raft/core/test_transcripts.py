@@ -1,4 +1,4 @@
-"""The transcripts of the manual match the core, and notice when it breaks the rule that they teach."""
+"""The transcripts match the core, and notice when it breaks the rule that they teach."""
 
 from functools import partial
 from pathlib import Path
@@ -10,9 +10,7 @@ from faultlab.systems.raft.simulation.transcript import interpreter
 from faultlab.systems.raft.simulation.transcript.__main__ import main
 from faultlab.systems.raft.simulation.transcript.interpreter import Interpreter, TranscriptError, run_page
 
-from tests.support import ROOT
-
-FOLDER = ROOT / "docs/systems/raft-transcripts"
+FOLDER = Path(__file__).with_name("transcripts")
 PAGES = sorted(set(FOLDER.glob("*.md")) - {FOLDER / "README.md"})
 
 

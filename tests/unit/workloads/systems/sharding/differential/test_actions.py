@@ -262,12 +262,10 @@ def test_an_action_changes_no_answer_while_another_is_in_force(redis, kind, besi
 
 
 def test_every_command_of_the_store_and_every_documented_option_is_sent():
-    reference = Path(__file__).parents[6] / "docs" / "reference"
-    table = (reference / "raft-commands.md").read_text().partition("Not supported")[0]
+    page = (Path(__file__).parents[6] / "docs" / "systems" / "commands.md").read_text()
+    table = page.partition("Not supported")[0]
     rows = re.findall(r"^\| ([a-z ]+) \| (`[A-Z].*) \|$", table, re.M)
-    syntax = re.findall(
-        r"^    ((?:RANGE|COUNT|SUM) [^#\n]*)", (reference / "system-commands.md").read_text(), re.M
-    )
+    syntax = re.findall(r"^    ((?:RANGE|COUNT|SUM) [^#\n]*)", page, re.M)
     text = " ".join([*(names for group, names in rows if group != "transactions"), *syntax])
     documented = set(re.findall(r"[A-Z]{2,}", text)) - {"START", "END"}
     assert {"KEEPTTL", "WITHSCORES", "QUIT", "STATS"} <= documented
