@@ -266,7 +266,9 @@ effect.end()
 def test_a_hog_is_moved_from_the_nodes_cgroup_namespace_if_the_agent_has_a_private_one() -> None:
     require_namespaces()
     node = [*UNSHARE, "--cgroup"]
-    agent = ["sh", "-c", 'unshare --cgroup "$@"; exit', "sh", sys.executable, "-c", SPAWN_HOG]
+    # Without a path, BusyBox's shell would run its own unshare, which lacks --cgroup.
+    unshare = shutil.which("unshare") or "unshare"
+    agent = ["sh", "-c", '"$0" --cgroup "$@"; exit', unshare, sys.executable, "-c", SPAWN_HOG]
     assert subprocess.check_output([*node, *agent], text=True, timeout=60).split() == ["False", "True"]
 
 
