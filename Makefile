@@ -173,10 +173,10 @@ generate: install ## Write the CRDs, docs/reference/, docs/inconclusive.md, the 
 	$(BIN)/python tools/metrics_page.py
 	$(BIN)/python tools/chart_version.py
 	$(BIN)/python tools/library_clients.py
+	@if command -v helm >/dev/null; then $(MAKE) --no-print-directory golden-chart; fi
 	$(BIN)/python tools/reference_pages.py
 	$(BIN)/python tools/inconclusive_page.py
 	$(BIN)/python tools/isolation_table.py
-	@if command -v helm >/dev/null; then $(MAKE) --no-print-directory golden-chart; fi
 
 recordings: install ## Record the lessons on real servers again: all, or LESSONS="NAME ..."; live, or FROM="DIR ..." of stored runs
 	$(BIN)/python tools/recordings.py $(LESSONS) $(if $(FROM),--from $(FROM))

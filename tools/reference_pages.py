@@ -7,7 +7,7 @@ or how a version of typer formats its help.
 from pathlib import Path
 from typing import Final
 
-from reference import chart_values, checks, commands, resources, scenarios, workloads
+from reference import chart_values, checks, commands, permissions, resources, scenarios, workloads
 from reference.markdown import GENERATED, prose
 
 FOLDER: Final = Path(__file__).parents[1] / "docs" / "reference"
@@ -24,6 +24,7 @@ def pages() -> dict[str, str]:
         "commands.md": commands.page(),
         "workloads.md": workloads.page(),
         "chart-values.md": chart_values.page(),
+        "permissions.md": permissions.page(),
     }
     return {name: f"{GENERATED}\n{body.strip()}\n" for name, body in bodies.items()}
 

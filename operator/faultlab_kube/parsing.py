@@ -1,7 +1,7 @@
 """Parses the YAML and JSON that users write: manifests, kubeconfigs and `--set` values.
 
 The result contains only JSON's types, so it can be sent to an API server as it is. As for kubectl, dates and
-times are text, and so are all keys. Anything else raises InputError. docs/limits.md lists the limits.
+times are text, and so are all keys. Anything else raises InputError. So does input beyond the limits below.
 """
 
 import json

@@ -54,5 +54,5 @@ def test_the_manuals_remedy_lets_a_project_define_host(tmp_path: Path) -> None:
     (tmp_path / "test_own.py").write_text("def test_own(faultlab): assert faultlab.run\n")
     command = (sys.executable, "-m", "pytest", "test_own.py")
     assert "already added" in run(tmp_path, *command).stdout, "the manual's remedy is no longer needed"
-    save_examples("pytest.md", tmp_path)
+    save_examples("ci.md", tmp_path)
     assert "1 passed" in run(tmp_path, *command).stdout

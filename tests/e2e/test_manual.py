@@ -81,7 +81,7 @@ def test_the_demo(reader: Reader) -> None:
 
 
 def test_the_first_scenario(reader: Reader) -> None:
-    *parts, whole = blocks("tutorial/first-scenario.md", "yaml")
+    *parts, whole = blocks("tutorial.md", "yaml")
     (reader.folder / "first.yaml").write_text("".join(parts))
     reader.type("faultlab run first.yaml")
     assert "topology" in reader.type("faultlab explain NetworkPartition.spec")
@@ -244,6 +244,7 @@ def test_finding_things(reader: Reader) -> None:
 
 
 def test_changing_a_scenario(reader: Reader) -> None:
+    assert "PASS" in reader.type("faultlab run raft-leader-partition")
     reader.type("faultlab run raft-leader-partition --set preVote=false --set load.users=50")
     assert last_verdict(reader)["settings"]["load"]["users"] == 50
 
@@ -272,6 +273,16 @@ def test_your_own_service_in_ci(reader: Reader) -> None:
     reader.shell(blocks("ci.md", "sh")[0])
     assert ElementTree.parse(reader.folder / "junit.xml").findall(".//testcase")
     assert not reader.lab.processes()
+
+
+def test_kubectl_in_the_embedded_world(reader: Reader) -> None:
+    start_with_kubectl(reader)
+    reader.type("faultlab scenarios show raft-leader-partition | kubectl apply -f -")
+    with reader.leave_running("kubectl get scenarios -w") as output:
+        row = wait_until(lambda: re.search(r"Done +(\w+)", output.read_text()), "a verdict", 240)
+    assert row[1] == "Pass"
+    reader.type("kubectl get events -A --field-selector reason=Unsupported")
+    reader.type("faultlab images list")
 
 
 def test_the_page(reader: Reader) -> None:
@@ -435,7 +446,7 @@ def test_installing_the_plugin(reader: Reader) -> None:
     reader.shell(f"{sys.executable} -m venv project")
     reader.environment["PATH"] = f"{reader.folder}/project/bin:/usr/bin:/bin:/usr/sbin:/sbin"
     reader.type("pip install ./faultlab pytest")
-    save_examples("pytest.md", reader.folder)
+    save_examples("ci.md", reader.folder)
     assert "1 passed" in reader.shell("pytest test_chaos.py -k test_survives")
 
 
@@ -456,18 +467,3 @@ def test_the_probe_for_chaos_toolkit(reader: Reader) -> None:
     reader.type("chaos run --hypothesis-strategy after-method-only experiment.yaml", instead=installed)
     journal = json.loads((reader.folder / "journal.json").read_text())
     assert journal["steady_states"]["after"]["steady_state_met"]
-
-
-def test_the_probes_for_litmus(reader: Reader) -> None:
-    start_with_kubectl(reader)
-    scenario = yaml.safe_load("".join(blocks("tutorial/first-scenario.md", "yaml")[:2]))
-    scenario["metadata"]["name"] = "judge"
-    window = {"at": "2s", "fault": {"kind": "OutsideFault", "spec": {"duration": "15s"}}}
-    scenario["spec"] |= {"timeline": [window], "expect": [{"check": "linearizable"}]}
-    reader.save("judge.yaml", scenario)
-    reader.shell("faultlab apply -f judge.yaml")
-    began, ended = (probe["cmdProbe/inputs"] for probe in yaml.safe_load(blocks("ci.md", "yaml")[3]))
-    wait_until(lambda: reader.shell(began["command"]) == began["comparator"]["value"], "the window", 120)
-    reader.shell(f"kubectl -n faultlab delete pod {scenario['spec']['load']['system']['name']}-0")
-    verdict = reader.shell(ended["command"]).strip()
-    assert verdict == ended["comparator"]["value"], reader.lab.status_of("Scenario", "judge")

@@ -263,6 +263,9 @@ def install_as_on_any_cluster(reader: Reader) -> None:
     )
     reader.type("kubectl -n faultlab-system rollout status daemonset/faultlab-agent")
     reader.type("helm -n faultlab-system test faultlab")
+    reader.type("helm upgrade faultlab charts/faultlab -n faultlab-system --reset-then-reuse-values --wait")
+    assert "superseded" in reader.type("helm -n faultlab-system history faultlab")
+    reader.type("helm -n faultlab-system rollback faultlab")
     reader.type(
         "kubectl -n faultlab patch serviceaccount default "
         """-p '{"imagePullSecrets": [{"name": "regcred"}]}'"""

@@ -146,7 +146,7 @@ def test_the_documented_operator_is_tested_away_from_the_users_cluster_and_failu
 @pytest.mark.soak
 @pytest.mark.timeout(600)
 def test_the_documented_scenarios_pass_and_a_run_sees_what_the_test_applied(project: Path) -> None:
-    save_examples("pytest.md", project)
+    save_examples("ci.md", project)
     (project / "test_more.py").write_text(
         "import pathlib, yaml\n"
         "def test_deployed(faultlab):\n"

@@ -57,7 +57,7 @@ class Maven(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """One entry of the table. docs/reference/image-table.md explains the fields."""
+    """One entry of the table. The top of `catalog.yaml` explains the fields."""
 
     images: NonEmptyStrings
     command: NonEmptyStrings

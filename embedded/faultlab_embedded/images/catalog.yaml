@@ -1,4 +1,30 @@
-# The programs that image names resolve to. docs/reference/image-table.md explains the fields.
+# The programs that image names resolve to. Your own table, ~/.config/faultlab/images.yaml, has the same format.
+#
+# Required:
+#   images                 image names without tags; wildcards are allowed
+#   command                the default command, whose first word is the program
+# Where the program comes from:
+#   package, path          the conda-forge package, and its directories of executables
+#   goModules              the Go package of each executable
+#   installedIn            directories to search before the PATH
+#   maven                  for Java: `jars` (a file for each version), the `directory` in which containers see
+#                          them, and the oldest `java` that runs them. The file lists every jar that the program
+#                          needs. Write it with `sha256sum` in ~/.m2/repository, from the paths that
+#                          `mvn dependency:build-classpath` prints, and put it beside the table.
+# Its version:
+#   versionCommand         prints the version; by default `PROGRAM --version`. It runs outside any pod, and only
+#                          if the entry has this field, `versionPattern` or `package`.
+#   versionPattern         a regular expression with one group for the version
+#   twoPartVersionsSince   the major version from which the second number counts patch releases
+#   dataVersion            `file` and `pattern` that find the version of a data directory
+# Its container:
+#   entrypoint, env, workingDir, user, uid, stopSignal
+#                          as in a Dockerfile; `env` may use {version} and {major}
+#   volumes, files         writable directories and files in them, reset at each restart
+#   scripts                a directory, relative to the table, that comes first on the PATH; $IMAGE_BIN holds
+#                          the real programs
+#   mounts                 read-only directories, relative to the table, by their paths in the container
+#   variants               further `env` and `files` for certain `tags`
 redis:
   images: [redis]
   package: redis-server

@@ -34,7 +34,7 @@ class EngineSource implements Source {
   readonly about = `${host === "site" ? "There is nothing to install. " : ""}The lab's own protocols run in a simulator ${host === "site" ? "in your browser" : "on your machine"}, `
     + "and lessons on PostgreSQL, Redis, etcd and RabbitMQ replay real runs.";
   readonly manual = "../";
-  readonly failover = "../tutorial/demo.html";
+  readonly failover = "../tutorial.html";
   readonly #python: Engine = host === "site" ? new SiteEngine() : new ServerEngine();
   readonly #variants = new Map<string, Variant[]>();
   #contents: Contents | undefined;

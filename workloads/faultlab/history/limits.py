@@ -1,4 +1,4 @@
-"""Limits on a history and its events, and scans that enforce them without parsing it (docs/limits.md)."""
+"""Limits on a history and its events, and scans that enforce them without parsing it."""
 
 import math
 import re

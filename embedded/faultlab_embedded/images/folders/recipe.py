@@ -86,7 +86,7 @@ def read(name: str, folder: Folder) -> Stage:
             raise NotPython(
                 f"cannot build {name}: {where}: "
                 "it is not Python code (if it is, give it a Dockerfile with `FROM python`). Run it on kind, "
-                "or add an entry to the image table (`faultlab docs images`). For Node, that is `NAME: "
+                "or add an entry to the image table (`faultlab docs image-table`). For Node, that is `NAME: "
                 "{images: [NAME], package: nodejs, command: [node, /app/app.js], mounts: {/app: FOLDER}}`",
                 stage.base,
             )

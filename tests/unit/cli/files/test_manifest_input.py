@@ -14,7 +14,7 @@ from faultlab_cli.files.manifest_files import read_manifests
 from faultlab_cli.main import app
 from faultlab_cli.runs.scenario_file import load_series
 from faultlab_kube.errors import InputError
-from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value
+from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, parse, parse_value
 
 from tests.support import ROOT
 from tests.support.sentences import assert_mentions
@@ -135,10 +135,9 @@ def test_an_endless_file_is_refused() -> None:
         list(read_manifests("/dev/zero"))
 
 
-def test_the_documented_limits_are_the_real_ones() -> None:
-    page = (ROOT / "docs/limits.md").read_text()
-    for limit in (f"{MAX_BYTES >> 20} MiB", f"{MAX_VALUES:,}", f"{MAX_DEPTH} levels"):
-        assert f"| {limit} |" in page
+def test_the_documented_limit_is_the_real_one() -> None:
+    page = (ROOT / "docs/command-line.md").read_text()
+    assert f"| a manifest file | {MAX_BYTES >> 20} MiB |" in page
 
 
 @pytest.mark.parametrize(

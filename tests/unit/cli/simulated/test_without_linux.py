@@ -19,13 +19,13 @@ from tests.support.sentences import assert_mentions
 
 pytestmark = pytest.mark.slow
 
-TUTORIAL = "tutorial/first-scenario.md"
+TUTORIAL = "tutorial.md"
 
 
 def test_the_first_scenario_can_be_finished(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     *parts, whole = blocks(TUTORIAL, "yaml")
-    runs = [command for command in commands(DOCS / TUTORIAL) if command.startswith("faultlab run")]
+    runs = [command for command in commands(DOCS / TUTORIAL) if command.startswith("faultlab run first")]
     results = []
     for step, (manifest, command) in enumerate(zip(("".join(parts), whole, whole), runs, strict=True)):
         Path("first.yaml").write_text(manifest)
