@@ -29,8 +29,8 @@ def parse_page(text: str) -> list[Token]:
 
 def extract_text(inline: Token) -> str:
     """Returns the text of an inline token without its markup."""
-    words = [child.content for child in inline.children or () if child.type in ("text", "code_inline")]
-    return "".join(words).strip()
+    parts = [child for child in inline.children or () if child.type in ("text", "code_inline", "softbreak")]
+    return "".join(" " if part.type == "softbreak" else part.content for part in parts).strip()
 
 
 def read_navigation(manual: Path, locate: Callable[[Path], object]) -> list[Any]:

@@ -9,8 +9,8 @@ import os
 import posixpath
 import re
 from functools import cache
-from html import escape, unescape
-from itertools import cycle
+from html import escape
+from itertools import cycle, pairwise
 from pathlib import Path, PurePosixPath
 from string import Template
 from textwrap import shorten
@@ -26,6 +26,8 @@ from faultlab_operator.manual.diagrams import render_diagram
 _PICTURES: Final = (".png", ".gif", ".svg", ".jpg")
 _MAX_RESULTS: Final = 20
 _EXCERPT_LENGTH: Final = 240
+_MAX_EXCERPT_SOURCE: Final = 2000
+"""How many characters are parsed for an excerpt, so that a search never parses whole pages."""
 _WHEEL_FOLDERS: Final = {
     "docs": pages.WHEEL_FOLDER,
     "examples": "faultlab_cli/example_files",
@@ -89,11 +91,11 @@ def _render_results(query: str) -> str:
 
 def _make_excerpt(anchor: topics.Anchor) -> str:
     """Returns a table's row, or the beginning of a section, as plain text."""
-    lines = pages.strip_markup(anchor.extract_markdown()).splitlines()
-    if lines[0].startswith("|"):
-        lines = [" · ".join(filter(str.strip, lines[-1].split("|")))]
-    prose = " ".join(line for line in lines if not line.startswith(("#", "|", "<!--")))
-    return shorten(unescape(re.sub(r"<br>|</?code>|[*\\]", " ", prose)), _EXCERPT_LENGTH, placeholder=" …")
+    tokens = markup.PARSER.parse(anchor.extract_markdown()[:_MAX_EXCERPT_SOURCE].replace("<br>", " "))
+    parts = [inline for token, inline in pairwise(tokens) if token.type in ("paragraph_open", "td_open")]
+    return shorten(
+        " · ".join(filter(None, map(markup.extract_text, parts))), _EXCERPT_LENGTH, placeholder=" …"
+    )
 
 
 @cache
