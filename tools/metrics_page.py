@@ -66,9 +66,7 @@ address that `faultlab up` prints, or `localhost:8080` on kind:
 
 **Grafana** imports the files in `charts/faultlab/files/dashboards` as they are: an overview, Raft, locks and
 sharding, each with the faults as annotations. Set *Scrape interval* to 5 s in its data source: by the default
-of 15 s it draws rates over a minute, in which an outage of some seconds hardly shows. All queries were tried
-in Prometheus 2.42 and the files checked against the types of Grafana 13; Grafana itself has not
-opened them yet.
+of 15 s it draws rates over a minute, in which an outage of some seconds hardly shows.
 
 What each panel would show, without Grafana:
 

@@ -58,7 +58,7 @@ def read_navigation(manual: Path, locate: Callable[[Path], object]) -> list[Any]
     return expand(yaml.safe_load((manual / NAVIGATION).read_text(encoding="utf-8")))
 
 
-def format_fence(code: str, language: str) -> str:
+def format_fence(code: str) -> str:
     """Returns a fenced code block that no backticks in the code can end."""
     fence = "`" * (1 + max(map(len, ["``", *re.findall("`+", code)])))
-    return f"{fence}{language}\n{code.rstrip()}\n{fence}\n"
+    return f"{fence}\n{code.rstrip()}\n{fence}\n"

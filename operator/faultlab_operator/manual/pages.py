@@ -5,7 +5,6 @@ A wheel carries the manual in `faultlab_cli/manual`; in a checkout it is read fr
 
 import re
 from collections import Counter
-from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path, PurePosixPath
@@ -89,28 +88,21 @@ class Page:
         is_folder_index = self.path.name == INDEX and len(self.path.parts) > 1
         return str(self.path.parent if is_folder_index else self.path.with_suffix(""))
 
-    def get_marks(self) -> list[Mark]:
-        """Returns the page's headings and explicit anchors, in order."""
-        return self._marks
-
-    @cached_property
-    def _marks(self) -> list[Mark]:
-        """The page's headings and explicit anchors, found once and cached."""
-        return list(self._find_marks())
-
     @cached_property
     def section_words(self) -> dict[Mark, str]:
         """The words from each heading to the next, as `pad_words` gives them."""
         lines = strip_markup(self.text).splitlines()
-        headings = [mark for mark in self.get_marks() if mark.level]
+        headings = [mark for mark in self.marks if mark.level]
         ends = [*(mark.line for mark in headings), len(lines)][1:]
         return {
             mark: pad_words(" ".join(lines[mark.line : end]))
             for mark, end in zip(headings, ends, strict=True)
         }
 
-    def _find_marks(self) -> Iterator[Mark]:
-        """Yields the page's headings and explicit anchors in order, skipping code blocks."""
+    @cached_property
+    def marks(self) -> list[Mark]:
+        """The page's headings and explicit anchors in order, outside code blocks."""
+        marks = []
         anchors = AnchorGenerator()
         in_code = False
         for number, line in enumerate(self.text.splitlines()):
@@ -118,11 +110,11 @@ class Page:
                 in_code = not in_code
             if in_code:
                 continue
-            for anchor in EXPLICIT_ANCHOR.findall(line):
-                yield Mark(number, anchor, anchor, None)
+            marks += [Mark(number, anchor, anchor, None) for anchor in EXPLICIT_ANCHOR.findall(line)]
             if heading := _HEADING.fullmatch(line):
                 title = strip_markup(heading[2]).strip()
-                yield Mark(number, anchors.allocate_anchor(title), title, len(heading[1]))
+                marks.append(Mark(number, anchors.allocate_anchor(title), title, len(heading[1])))
+        return marks
 
 
 def read_pages(manual: Path) -> list[Page]:

@@ -77,7 +77,7 @@ def _render_results(query: str) -> str:
     manual = _load_pages(pages.find_manual_folder())
     items = ""
     for anchor in topics.find(query, manual)[:_MAX_RESULTS]:
-        title = anchor.page.get_marks()[0].title
+        title = anchor.page.marks[0].title
         if anchor.mark and anchor.mark.level:
             title += f" › {anchor.mark.title}"
         items += f'<li><a href="{anchor.address}">{escape(title)}</a><br>{escape(_make_excerpt(anchor))}</li>'
@@ -178,7 +178,7 @@ def _read_as_markdown(source: str, file: Path) -> str:
         folder = posixpath.basename(source)
         return f"# `{source}/`\n\n" + "".join(f"- [`{name}`]({folder}/{name})\n" for name in names)
     text = file.read_text(encoding="utf-8", errors="replace")
-    return text if file.suffix == ".md" else f"# `{source}`\n\n{markup.format_fence(text, 'text')}"
+    return text if file.suffix == ".md" else f"# `{source}`\n\n{markup.format_fence(text)}"
 
 
 def _render_page(source: str, text: str, root: str) -> str:

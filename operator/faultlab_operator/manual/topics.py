@@ -85,7 +85,7 @@ class Anchor:
             while head and lines[head - 1].startswith("|"):
                 head -= 1
             return "\n".join([*lines[head : head + 2], lines[start]]) + "\n"
-        headings = [(mark.line, mark.level) for mark in self.page.get_marks() if mark.level]
+        headings = [(mark.line, mark.level) for mark in self.page.marks if mark.level]
         following = [(line, level) for line, level in headings if line >= start]
         ends = [line for line, level in following[1:] if level <= following[0][1]]
         return "\n".join(lines[start : ends[0] if ends else None]).rstrip() + "\n"
@@ -146,7 +146,7 @@ def find_description(anchor: Anchor, pages: Sequence[Page]) -> Anchor:
             path = anchor.page.path.with_name(file or anchor.page.path.name)
             page = next(page for page in pages if page.path == path)
             wanted = fragment + anchor.mark.anchor.removeprefix(names[0])
-            mark = next((mark for mark in page.get_marks() if mark.anchor == wanted), None)
+            mark = next((mark for mark in page.marks if mark.anchor == wanted), None)
             return find_description(Anchor(page, mark), pages)
     return anchor
 
@@ -168,12 +168,12 @@ def _list_topics(pages: Sequence[Page]) -> Iterator[str]:
     for page in pages:
         yield page.name
         yield from _list_other_names(page)
-        yield from (mark.title for mark in page.get_marks())
+        yield from (mark.title for mark in page.marks)
 
 
 def _list_other_names(page: Page) -> list[str]:
     """Returns the page's file name, and its title up to a colon, such as `raft` and `RaftCluster`."""
-    title = next((mark.title for mark in page.get_marks() if mark.level), "")
+    title = next((mark.title for mark in page.marks if mark.level), "")
     return [page.name.rpartition("/")[2], title.partition(":")[0]]
 
 
@@ -193,7 +193,7 @@ def _find_sections_by_identifier(topic: str, pages: Sequence[Page]) -> Iterator[
     has_anchor = "#" in topic or "." in topic
     for page in pages:
         names = (page.name, page.name.rpartition("/")[2])
-        for mark in page.get_marks():
+        for mark in page.marks:
             is_check = page.name == CHECKS and topic.lower() == mark.title.lower()
             is_address = has_anchor and any(key == _normalize(name + mark.anchor) for name in names)
             if is_check or is_address or (is_identifier and topic == mark.title):
@@ -210,7 +210,7 @@ def _find_fields(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     for page in pages:
         if page.name.startswith(RESOURCES):
             ending = "-" + path.removeprefix(f"{page.path.stem}-")
-            marks = [mark for mark in page.get_marks() if not mark.level]
+            marks = [mark for mark in page.marks if not mark.level]
             fields += [(page, mark) for mark in marks if f"-{mark.anchor}".endswith(ending)]
     fields.sort(key=lambda field: (field[1].anchor.startswith("status"), field[1].anchor.count("-")))
     return [Anchor(page, mark) for page, mark in fields]
@@ -221,7 +221,7 @@ def _find_sections_by_title(topic: str, pages: Sequence[Page]) -> Iterator[Ancho
     key = _normalize(topic)
     stems = _stem_words(topic)
     for page in pages:
-        for mark in page.get_marks():
+        for mark in page.marks:
             if key == _normalize(mark.title) or (stems and stems == _stem_words(mark.title)):
                 yield _make_section_anchor(page, mark)
 
@@ -249,9 +249,7 @@ def _find_sections_by_words(topic: str, pages: Sequence[Page]) -> list[Anchor]:
     matches = []
     for page in pages:
         matches += [
-            (page, mark)
-            for mark in page.get_marks()
-            if topic_stems and topic_stems <= set(_stem_words(mark.title))
+            (page, mark) for mark in page.marks if topic_stems and topic_stems <= set(_stem_words(mark.title))
         ]
     # Each match is a page and a heading. Level 1 is the page's title.
     matches.sort(key=lambda match: 0 if match[1].level == 1 else len(_stem_words(match[1].title)))
@@ -279,7 +277,7 @@ def _find_mentions(topic: str, pages: Sequence[Page]) -> list[Anchor]:
 def _find_heading_above(page: Page, offset: int) -> Mark | None:
     """Returns the last heading at or before a character offset in the page, or None."""
     line = page.text.count("\n", 0, offset)
-    return next((mark for mark in reversed(page.get_marks()) if mark.level and mark.line <= line), None)
+    return next((mark for mark in reversed(page.marks) if mark.level and mark.line <= line), None)
 
 
 def _make_section_anchor(page: Page, mark: Mark | None) -> Anchor:

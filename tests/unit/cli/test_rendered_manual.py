@@ -87,9 +87,8 @@ async def test_every_link_picture_and_anchor_leads_somewhere(client: Client) -> 
     } <= anchors.keys()
 
 
-async def test_a_page_has_its_diagram_and_its_place_in_the_navigation(client: Client) -> None:
+async def test_a_page_has_its_place_in_the_navigation(client: Client) -> None:
     page = await read(client, f"{PREFIX}/systems/raft.html")
-    assert '<figure class="sequence">' in page
     assert '<a href="../systems/raft.html" aria-current="page">' in page
     assert '<a href="../install.html">' in page
 
@@ -116,6 +115,10 @@ async def test_a_query_stays_text_and_is_cut_to_a_topics_length(client: Client) 
     assert "<qqq>" not in page
     assert page.count("&quot;&gt;&lt;qqq&gt;$root") == 2
     assert "x" * MAX_TOPIC_LENGTH not in page
+
+
+async def test_a_flowchart_is_drawn(client: Client) -> None:
+    assert "<figure>" in await read(client, f"{PREFIX}/architecture.html")
 
 
 async def test_a_source_file_is_shown_and_not_interpreted(client: Client) -> None:
@@ -146,6 +149,6 @@ def test_every_diagram_is_drawn_with_all_its_labels() -> None:
     for diagram in diagrams:
         drawn = render_diagram(diagram)
         assert drawn, diagram
-        labels = re.findall(r'"(.+?)"' if diagram.startswith("flowchart") else r": (.+)", diagram)
+        labels = re.findall(r'"(.+?)"', diagram)
         assert [label for label in labels if label not in drawn] == []
-    assert render_diagram("sequenceDiagram\nloop forever") is None
+    assert render_diagram("flowchart LR\nsubgraph pod") is None

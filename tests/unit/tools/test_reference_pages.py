@@ -80,7 +80,7 @@ def manual(pages: dict[str, str]) -> dict[str, Page]:
 
 def read_description(manual: dict[str, Page], name: str, anchor: str) -> str:
     """Returns what a reader finds at an anchor, or behind its link."""
-    (mark,) = [mark for mark in manual[name].get_marks() if mark.anchor == anchor]
+    (mark,) = [mark for mark in manual[name].marks if mark.anchor == anchor]
     found = find_description(Anchor(manual[name], mark), list(manual.values()))
     assert found.mark, anchor
     return found.extract_markdown()
