@@ -49,6 +49,9 @@ SYNONYMS: Final = {
     "dashboard": "load",
     "partition": "fault-kinds#partition",
     "buildyourown": "your-own-node",
+    "externalhosts": "externalHosts",
+    "raftcommands": "systems/commands",
+    "raftsimulation": "faultlab sim raft",
 }
 """Maps common words to the topics under which the manual covers them."""
 _SHARED_LINK: Final = re.compile(r'((?:<a id="[^"]+"></a>)+)\[`[^`]+`\]\(([\w.]*)#([\w-]+)\)')
