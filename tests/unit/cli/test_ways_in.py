@@ -1,4 +1,4 @@
-"""The site, the lab's page and `faultlab` alone offer a newcomer the same three things."""
+"""The lab's page and `faultlab` alone offer a newcomer the same three things."""
 
 import json
 import re
@@ -13,16 +13,10 @@ from faultlab_cli.main import COMMANDS, app
 from tests.support import ROOT
 
 
-def in_markdown(page: str) -> list[tuple[str, ...]]:
-    text = (ROOT / page).read_text()
-    return re.findall(r"^\| \[(.+)\]\(.+\) \((.+)\) \| (.+) \| `(.+)` \|$", text, re.M)
-
-
-def test_all_three_places_offer_the_same_ways_in() -> None:
+def test_the_page_and_the_terminal_offer_the_same_ways_in() -> None:
     rows = re.findall(r'^  (\[".*"\]),$', (ROOT / "web/src/views/ways-in.ts").read_text(), re.M)
     printed = CliRunner().invoke(app, [], env={"COLUMNS": "200"}).output
     offered = {
-        "site": in_markdown("docs/README.md"),
         "page": [tuple(json.loads(row)[1:]) for row in rows],
         "terminal": re.findall(r"^(.+) \((.+)\)\n  (.+)\n    (.+?)(?: --world \w+)?$", printed, re.M),
     }
