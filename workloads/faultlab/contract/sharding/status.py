@@ -118,7 +118,7 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     applied: dict[str, int] = msgspec.field(default_factory=dict)
     """The applied index of each Raft group on this node, by the group's number."""
     shows: dict[str, Any] = msgspec.field(default_factory=dict)
-    """With consistent hashing, `picture.ring` has the ranges that each node leads, in hex, for the page."""
+    """Data for the page. With consistent hashing, `picture.ring` has the ranges that nodes lead, in hex."""
 
     def positions(self) -> dict[str, int]:
         """Returns the index that the node has applied in each group's log, by a description of that log."""

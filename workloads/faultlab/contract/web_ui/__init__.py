@@ -432,7 +432,7 @@ class LogEnds(Document, frozen=True):
 
 
 WHOLE_SYSTEM = "(system)"
-"""In place of a member's name in `Tick.logs`: its `picture` has the totals that the operator adds up."""
+"""The key in `Tick.logs` of the entry whose `picture` has the totals that the operator adds up."""
 REPLICA_FIELDS = ("keys", "behind", "hints")
 """The fields of `LogEnds` that a hosted protocol may report in its status."""
 REPLICA_STATE = "ReplicaState"

@@ -44,6 +44,6 @@ class Drawing(Document, frozen=True):
     help: tuple[str, ...] | None = None
     """The paragraphs under "What do I see here?"."""
     mitigator_modes: dict[str, str] | None = None
-    """For a system with a mitigator: the values of `spec.mitigator.mode`, and their labels on the switch."""
+    """The values of `spec.mitigator.mode` and their labels on the switch; None without a mitigator."""
     settings: dict[str, Any] | None = None
     """The system's spec with its defaults. The lab fills it in where `picture` is set."""
