@@ -47,6 +47,9 @@ from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.contract import ReportSection
 
+_NO_TRAFFIC = (IDLE_TARGET, IDLE_LINKS, ONLY_AT_START)
+"""The doubts about a fault that affected no traffic."""
+
 
 @dataclass(frozen=True)
 class Decision:
@@ -90,6 +93,8 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     # These doubts come last, because they depend on the checks' results.
     doubts += (*find_power_failure_doubts(record, checks), *find_busy_machine_doubts(checks))
     doubts = (*find_gap_doubts(measured, checks), *doubts)
+    if any(reason.doubt.invalidates or reason.doubt in _NO_TRAFFIC for reason in doubts):
+        checks = [_void_missing_anomaly(check) for check in checks]
     return Decision(
         verdict=_choose_verdict(record, checks, doubts),
         checks=tuple(checks),
@@ -105,6 +110,12 @@ def _void_pass(check: CheckRecord) -> CheckRecord:
         return check
     message = "not tested, because no request was recorded"
     return msgspec.structs.replace(check, result="unknown", message=message, exercised=False, held="")
+
+
+def _void_missing_anomaly(check: CheckRecord) -> CheckRecord:
+    """Returns an expected anomaly that did not occur as undecided, for a run that gave it no chance."""
+    is_missing = check.result == "fail" and check.anomaly
+    return msgspec.structs.replace(check, result="unknown") if is_missing else check
 
 
 def _collect_expectations(findings: CheckContext) -> list[ExpectEntry]:
@@ -137,9 +148,6 @@ def _choose_verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Se
     # A run that does not count proves no unmet expectation either: the lab may have caused it.
     if invalidity:
         return "Inconclusive"
-    if any(reason.doubt in (IDLE_TARGET, IDLE_LINKS, ONLY_AT_START) for reason in doubts):
-        # A fault that affected no traffic cannot show that an expected anomaly is impossible.
-        failed = [check for check in failed if not check.anomaly]
     if failed:
         return "Fail"
     if doubts or any(check.result == "unknown" for check in checks):

@@ -214,6 +214,17 @@ def test_an_expected_anomaly_that_does_not_occur_is_no_pass(tmp_path: Path) -> N
     assert_mentions(verdict.reasons[0], "nonLinearizable", "not occur")
 
 
+def test_a_run_that_does_not_count_leaves_a_missing_anomaly_undecided(tmp_path: Path) -> None:
+    """This holds too if a violation makes the run a Fail."""
+    made = sample()
+    made.change(spec={**SPEC, "expect": [{"anomaly": "nonLinearizable"}]}, reasons=("it was interrupted",))
+    made.say("LeaderElected", 11 * S, subject="demo-4", term=4, incarnation="a")
+    verdict = judged(made, tmp_path)
+    results = {check.name: check.result for check in verdict.checks}
+    assert verdict.verdict == "Fail"
+    assert (results["anomaly nonLinearizable"], results["electionSafety"]) == ("unknown", "fail")
+
+
 def test_an_expected_anomaly_that_occurs_is_a_pass(tmp_path: Path) -> None:
     made = sample()
     made.change(spec={**SPEC, "expect": [{"anomaly": "electionSafety"}]})
