@@ -136,8 +136,8 @@ def _totals(run: Run, match: re.Match[str]) -> Rows:
 
 
 @rule(
-    rf"at <time> {POD} got the lock although {POD} had held it since <time> and its lease was "
-    r"(?:still valid|valid until <time>)\.(?: That happened <n> more)?"
+    rf"at <time> {POD} got the lock although (?:{POD}|another of its clients) had held it since <time> "
+    r"and its lease was (?:still valid|valid until <time>)\.(?: That happened <n> more)?"
 )
 def _two_holders(run: Run, match: re.Match[str]) -> Rows:
     lock = _lock_of(run, match)
@@ -148,7 +148,8 @@ def _two_holders(run: Run, match: re.Match[str]) -> Rows:
         expiry = format_time(lock.left[first]) if first in lock.expired else None
         until = lock.lease_end(event) if first == inside else expiry
         if at < lock.left.get(first, run.end):
-            yield format_time(at), _pod(second), _pod(first), format_time(since), until, _unless_zero(more)
+            holder = None if _pod(first) == _pod(second) else _pod(first)
+            yield format_time(at), _pod(second), holder, format_time(since), until, _unless_zero(more)
 
 
 @rule(rf"at <time> a late write from {POD} was accepted and changed the value from {VALUE} to {VALUE}")

@@ -64,13 +64,13 @@ def describe_overlaps(
         ends_ns = _find_lease_end_ns(first, event, evidence.get(two) if first.name == two.inside else None)
         valid = "was still valid" if ends_ns is None else f"was valid until {format_history_time(ends_ns)}"
         again = f" That happened {format_count(len(more), 'more time')} during this hold." if more else ""
+        holder = "another of its clients" if first.pod == second.pod else first.pod
         yield Incident(
             second.from_ns,
             IncidentKind.TWO_HOLDERS,
             two.lock,
             f"{two.lock}: at {format_history_time(second.from_ns)} {second.pod} got the lock although "
-            f"{first.pod} had "
-            f"held it since {format_history_time(first.from_ns)} and its lease {valid}.{again}",
+            f"{holder} had held it since {format_history_time(first.from_ns)} and its lease {valid}.{again}",
         )
 
 

@@ -113,6 +113,13 @@ def test_a_lock_given_away_under_a_valid_lease_is_reported_with_the_end_of_the_l
     assert_mentions(summary.parts[0].happened, "3 acquisitions", 2, "1 late write")
 
 
+def test_two_holders_in_one_pod_are_told_apart() -> None:
+    script = Script()
+    script.hold("clients/0-1", 8500, 13_100)
+    script.hold("clients 2/0-1", 11_800, 11_900)
+    assert_mentions(script.build_section().headline[0], "clients", "another of its clients")
+
+
 def test_the_damage_of_two_holders_says_how_often_and_for_how_long() -> None:
     script = given_away()
     script.hold("clients/0-3", 12_300, 12_700)
