@@ -92,6 +92,9 @@ def _take_join_key(config: LoadConfig) -> bytes:
 def _become_locust(config: LoadConfig, options: argparse.Namespace, secret: bytes) -> None:
     """Prepares the user's files, and then runs Locust's own `main` in this process."""
     faulthandler.enable()  # A crash in C code would otherwise leave nothing but an exit code.
+    # An audit turns tracing on, and Python then prepares only the code on the threads' stacks for it. Python
+    # 3.15 crashes if a greenlet that was waiting raises in other code. This prepares all code as it starts.
+    sys.monitoring.restart_events()
     master_host = os.environ.get(MASTER_HOST, "")
     if master_host:
         # A container's first process ignores a signal that it has no handler for. Locust sets its own late.

@@ -2,6 +2,7 @@
 
 import datetime
 import json
+import re
 import ssl
 import subprocess
 import textwrap
@@ -149,6 +150,23 @@ def test_a_crash_leaves_a_traceback_in_the_log(tmp_path: Path, unused_tcp_port: 
             (tmp_path / "load.log").read_text, holds=lambda log: 'locustfile.py", line 2 in <module>' in log
         )
     assert "Segmentation fault" in (tmp_path / "load.log").read_text()
+
+
+def test_a_greenlet_that_waited_since_before_an_audit_can_be_killed(
+    tmp_path: Path, unused_tcp_port: int
+) -> None:
+    code = """
+import sys, gevent
+waiting = gevent.spawn(lambda: gevent.sleep(60))
+gevent.sleep(0)
+sys.settrace(lambda *_: None)  # as during an audit
+waiting.kill()
+sys.settrace(None)
+print("killed" + " the greenlet")
+"""
+    with running(_config(tmp_path, 9, code), unused_tcp_port):
+        log = wait_until((tmp_path / "load.log").read_text, holds=re.compile("the greenlet|Fatal").search)
+    assert "killed the greenlet" in log
 
 
 def test_the_threads_of_the_resolver_outlast_the_load(tmp_path: Path, unused_tcp_port: int) -> None:
