@@ -132,6 +132,8 @@ class MasterLink:
         worker.follow(settings)
         if settings.stage != "run":
             gevent.spawn(worker.drain)
+            # Lets the drain begin. Locust's `stop` may be the next message, and would pass for a mere pause.
+            gevent.sleep(0)
         if settings.stage == "finish" and worker.phase != "finished":
             gevent.spawn(worker.finish)
         if self._paused_users is not None:

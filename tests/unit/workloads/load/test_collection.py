@@ -419,3 +419,30 @@ def test_a_task_that_quits_in_a_worker_ends_the_load(tmp_path: Path, layout: dic
     notes = {event.f: event for event in events if event.process == "nemesis"}
     assert GAP not in notes
     assert {audit["process"] for audit in notes[USERS].value["audits"]} == {0, 1, "master"}
+
+
+ENDS_WHILE_WORKERS_ARE_BUSY = """
+    import gevent
+    from gevent.monkey import get_original
+    from locust.runners import MasterRunner
+
+    @events.test_start.add_listener
+    def end_early(environment, **_):
+        if isinstance(environment.runner, MasterRunner):
+            gevent.spawn_later(0.2, environment.runner.quit)
+        else:
+            get_original("time", "sleep")(1)  # Blocks the process, so the master's messages queue up.
+"""
+
+
+def test_a_worker_that_is_stopped_before_its_first_user_still_audits(tmp_path: Path) -> None:
+    with fake_service.serving() as service:
+        config = _service_config(tmp_path, service.server_port, VISITOR + ENDS_WHILE_WORKERS_ARE_BUSY + AUDIT)
+        with pods_of(tmp_path, config) as pods:
+            pods.start_master()
+            for index in range(2):
+                pods.start_worker(f"worker-{index}")
+            pods.wait_for(lambda status: status["phase"] in ("finished", "failed"))
+            events = _fetch_history(pods)
+    notes = {event.f: event for event in events if event.process == "nemesis"}
+    assert {audit["process"] for audit in notes[USERS].value.get("audits", ())} == {0, 1, "master"}
