@@ -3,7 +3,7 @@
 import socketserver
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import hiredis
 
@@ -37,6 +37,10 @@ def serving(answer: Answer, host: str = "127.0.0.1", port: int = 0) -> Iterator[
 
     class Handler(socketserver.BaseRequestHandler):
         def handle(self) -> None:
+            with suppress(ConnectionError):  # A client that gives up resets its connection.
+                self._answer_commands()
+
+        def _answer_commands(self) -> None:
             reader = hiredis.Reader()
             while received := self.request.recv(65536):
                 reader.feed(received)
