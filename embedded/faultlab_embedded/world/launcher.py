@@ -141,13 +141,13 @@ def _start(
     from faultlab_embedded.node.runtime.syscalls import memfd_create
 
     _rotate_log(home.log)
-    ready_read, ready_write = os.pipe()
-    config_fd = memfd_create("order")
     with (
         _listen(api_port, "the API") as api,
         _listen(pages_port, "the pages") as pages,
         home.log.open("ab") as log,
     ):
+        ready_read, ready_write = os.pipe()
+        config_fd = memfd_create("order")
         config = WorldConfig(
             home=str(home.path),
             objects=list(objects),
@@ -209,18 +209,14 @@ def _check_startup_report(home: WorldHome, report: dict[str, Any], timeout_s: fl
 
 
 def _listen(port: int, purpose: str) -> socket.socket:
-    """Returns a TCP socket that listens on the loopback port. Raises PortTaken if it cannot be bound."""
-    listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
-    listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    """Returns a TCP socket that listens on the loopback port. Raises PortTaken if it cannot."""
     try:
-        listener.bind((LOOPBACK, port))
+        return socket.create_server((LOOPBACK, port), backlog=512)
     except OSError as error:
-        listener.close()
+        reason = os.strerror(error.errno or 0)
         raise PortTaken(
-            f"port {port} on {LOOPBACK}, wanted for {purpose}: {error.strerror}; choose another or 0"
+            f"port {port} on {LOOPBACK}, wanted for {purpose}: {reason}; choose another or 0"
         ) from error
-    listener.listen(512)
-    return listener
 
 
 def _read_startup_report(fd: int, timeout_s: float) -> dict[str, Any]:

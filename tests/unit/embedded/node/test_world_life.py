@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -25,6 +26,7 @@ from faultlab_embedded.world import (
     ImageTable,
     NotLinux,
     NotRunning,
+    PortTaken,
     StartFailed,
     WorldInfo,
     default_table,
@@ -475,6 +477,26 @@ def test_taken_port_is_named(home: Path, start_world: Start) -> None:
     port = int(api.info.api_url.rpartition(":")[2])
     with pytest.raises(StartFailed, match=f"port {port}"):
         up(home.with_name("other"), api_port=port)
+
+
+def test_port_that_a_rival_takes_between_bind_and_listen_is_taken_too(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Two worlds that start together can both bind a port. Only the second to listen is refused."""
+    listen = socket.socket.listen
+    with socket.socket() as rival:
+        rival.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        rival.bind(("127.0.0.1", 0))
+        address = rival.getsockname()
+
+        def listen_second(listener: socket.socket, backlog: int) -> None:
+            if listener.getsockname() == address:
+                listen(rival)
+            listen(listener, backlog)
+
+        monkeypatch.setattr(socket.socket, "listen", listen_second)
+        with pytest.raises(PortTaken, match=f"port {address[1]} .* the pages: Address already in use;"):
+            up(home, pages_port=address[1])
 
 
 def test_bad_object_stops_the_start_with_its_reason(home: Path, start_world: Start) -> None:
