@@ -44,6 +44,7 @@ spec:
     - title: Compare Merkle trees every second, which makes the copies agree but still allows stale reads
       set: [antiEntropy=1s]
       prevents: [eventualViolated]
-    - title: Let quorums overlap, and repair on each read
-      set: [writeQuorum=2, readQuorum=2, readRepair=blocking]
+    # Read repair alone does not converge: a write that reached one copy stays there until a read asks that copy.
+    - title: Let quorums overlap, and repair both on each read and every second
+      set: [writeQuorum=2, readQuorum=2, readRepair=blocking, antiEntropy=1s]
       prevents: [causalViolated, monotonicWritesViolated, writesFollowReadsViolated, eventualViolated]
