@@ -133,13 +133,14 @@ test-root: install ## For root: the tests of what the embedded world does differ
 	@[ "$$(id -u)" = 0 ] || { echo "Run this as root. For other users, make test-all has the same tests." >&2; exit 1; }
 	$(BIN)/pytest -n 2 --dist loadfile -m "root and not soak" $(call marked,root)
 
-ARM64_INSTALL := $(BIN)/uv pip install --quiet --dry-run --target build/arm64 --python-version 3.15 \
+# Inside the project, uv would add pyproject's constraints, which have no hashes.
+ARM64_INSTALL := $(BIN)/uv pip install --directory / --quiet --dry-run --target "$(CURDIR)/build/arm64" --python-version 3.15 \
   --python-platform aarch64-manylinux_2_36 --only-binary :all: --no-binary etcd3 --require-hashes
 
 test-arm64: install ## The injectors' tests on an emulated arm64 kernel (ARM64=--short: a few; needs apt and qemu-system-arm)
 	$(BIN)/python tests/arm64/machine.py $(ARM64)
-	$(ARM64_INSTALL) -r requirements.lock
-	$(ARM64_INSTALL) -r requirements-build.lock
+	$(ARM64_INSTALL) -r "$(CURDIR)/requirements.lock"
+	$(ARM64_INSTALL) -r "$(CURDIR)/requirements-build.lock"
 
 SOAK := $(BIN)/python -m tests.soak $(PARTS) $(if $(LEDGER),--ledger $(LEDGER))
 
