@@ -3,7 +3,7 @@
     python benchmarks/openapi.py 3000 --header "Authorization: Basic ..." --fresh-port 3001
 
 It writes to the application on that loopback port, so start a disposable one, in a network namespace that has
-only loopback. No fault is injected, so every failed audit is a false alarm. Results: docs/benchmarks.md.
+only loopback. No fault is injected, so every failed audit is a false alarm.
 """
 
 import argparse

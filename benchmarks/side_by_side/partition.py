@@ -120,7 +120,7 @@ def main() -> None:
     options = parser.parse_args()
     cables = Cables(options.size, options.directory)
     timing = Timing(options.election_ms, options.heartbeat_ms) if options.election_ms else None
-    arguments: dict[str, Any] = {"places": cables.locations, "timing": timing}
+    arguments: dict[str, Any] = {"locations": cables.locations, "timing": timing}
     cluster: Cluster
     if options.system == "etcd":
         cluster = EtcdCluster(options.directory, binaries=options.binaries, **arguments)
