@@ -13,7 +13,7 @@ from typing import Any
 import yaml
 
 from tests.e2e.lab import ABOUT_A_CLUSTER, ROOT, Lab
-from tests.support.manual_pages import pages
+from tests.support.manual_pages import DOCS
 
 
 class Reader:
@@ -71,7 +71,9 @@ class Reader:
         return output
 
     def _line(self, command: str, instead: Mapping[str, str]) -> str:
-        assert any(command in page.read_text() for page in pages()), f"not in the manual: {command}"
+        assert any(command in page.read_text() for page in DOCS.rglob("*.md")), (
+            f"not in the manual: {command}"
+        )
         for placeholder, value in instead.items():
             assert placeholder in command
             command = command.replace(placeholder, value)

@@ -110,7 +110,7 @@ def test_a_machine_is_stopped_by_hand_and_the_run_is_judged(reader: Reader, tmp_
     (tmp_path / "judge.yaml").write_text(judge)
     try:
         reader.type("kubectl apply -f examples/raft.yaml")
-        reader.type("kubectl wait --for=condition=Ready raftcluster/my-raft --timeout=3m")
+        reader.shell("kubectl wait --for=condition=Ready raftcluster/my-raft --timeout=3m")
         assert "zone-a" in reader.type("kubectl get raftclusters -o wide")
         reader.enter(tmp_path)
         reader.type("kubectl apply -f judge.yaml")

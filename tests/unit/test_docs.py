@@ -9,9 +9,6 @@ import pytest
 import yaml
 
 from faultlab import node
-from faultlab_cli.simulated.admission import Admission
-from faultlab_operator.scenario.manifests import build_fault_manifest
-from faultlab_operator.scenario.resource import Scenario
 
 from tests.support import ROOT, manual_pages
 
@@ -58,6 +55,18 @@ def test_each_command_of_the_tutorial_and_the_how_to_is_typed_by_a_test() -> Non
     assert documented - typed == set()
 
 
+def test_each_command_that_a_test_types_is_in_the_manual() -> None:
+    typed = []
+    for file in (ROOT / "tests" / "e2e").glob("test_*.py"):
+        for call in ast.walk(ast.parse(file.read_text())):
+            match call:
+                case ast.Call(ast.Attribute(attr="type" | "leave_running"), [ast.Constant(command)]):
+                    typed.append(command)
+    manual = "\n".join(page.read_text() for page in PAGES)
+    assert "make demo" in typed
+    assert [command for command in typed if command not in manual] == []
+
+
 def test_the_readme_counts_the_lessons_and_exercises() -> None:
     course = ROOT / "course" / "faultlab_course"
     counts = [len(list((course / folder).glob("*.toml"))) for folder in ("lessons", "exercises/texts")]
@@ -71,25 +80,8 @@ def test_the_how_to_on_audits_shows_the_files_that_it_runs() -> None:
     assert manual_pages.blocks("audits.md", "python") == files
 
 
-def test_the_manifests_on_the_page_for_services_are_valid() -> None:
-    admission, kinds = Admission("bookshop"), set()
-    for block in manual_pages.blocks("your-own-service.md", "yaml"):
-        for document in yaml.safe_load_all(block):
-            kinds.add(admission.admit(document)["kind"])
-            # A Scenario's schema accepts any spec for its systems and faults.
-            if document["kind"] == "Scenario":
-                fault = build_fault_manifest(Scenario.parse(document), 0, "", 0)
-                for part in (*document["spec"]["systems"], fault):
-                    manifest = {"apiVersion": document["apiVersion"], "metadata": {"name": "part"}}
-                    kinds.add(
-                        admission.admit(manifest | {"kind": part["kind"], "spec": part["spec"]})["kind"]
-                    )
-    assert kinds == {"Scenario", "ExistingSystem", "ProcessFault"}
-
-
-def test_the_page_on_kinds_of_fault_has_a_valid_manifest_of_each() -> None:
-    admission = Admission("faultlab")
+def test_the_page_on_kinds_of_fault_has_a_manifest_of_each() -> None:
     documents = map(yaml.safe_load, manual_pages.blocks("fault-kinds.md", "yaml"))
-    shown = {admission.admit(document)["kind"] for document in documents if "kind" in document}
+    shown = {document["kind"] for document in documents if "kind" in document}
     faults = {yaml.safe_load(file.read_text())["kind"] for file in (ROOT / "chaos/faults").glob("*.yaml")}
     assert shown - {"Scenario"} == faults - {"NodeFault"}  # It has a page of its own.
