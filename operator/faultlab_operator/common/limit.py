@@ -24,7 +24,7 @@ def describe_limit(limit: Limit) -> str:
         case "generator":
             return (
                 f"{kept}; at {limit.broken_at:,} the load generator lacked CPU, {unknown}: raise workers, "
-                "workerPods or the CPU in resources"
+                "workerPods or the CPU in resources, and close what else runs on the machine"
             )
         case "users":
             # By Little's law, this many users suffice for twice the rate if each answer keeps the bound.
