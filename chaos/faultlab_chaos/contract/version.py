@@ -7,7 +7,7 @@ the versions differ. Renewals and heals are never checked, because an active fau
 from collections.abc import Mapping
 from typing import Final
 
-VERSION: Final = "0.6.0"
+VERSION: Final = "0.7.0"
 """A copy of `faultlab.__version__`, which the agent cannot import. `make generate` updates it."""
 VERSION_HEADER: Final = "Faultlab-Version"
 """Every response has this header, also that of `/healthz`, which needs no credentials."""

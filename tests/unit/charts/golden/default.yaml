@@ -7,9 +7,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-systems
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
     faultlab.dev/chaos: enabled
     pod-security.kubernetes.io/enforce: restricted
   annotations:
@@ -24,9 +24,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-agent
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 ---
 # Source: faultlab/templates/operator-rbac.yaml
 apiVersion: v1
@@ -37,9 +37,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 ---
 # Source: faultlab/templates/artifacts.yaml
 apiVersion: v1
@@ -50,9 +50,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
   annotations:
     # Runs outlive the lab: a later one finds them again.
     helm.sh/resource-policy: keep
@@ -70,9 +70,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 rules:
   # Which kinds there are (its own come and go with their CRDs), and where faults are allowed.
   - apiGroups: [apiextensions.k8s.io]
@@ -104,6 +104,7 @@ rules:
     resources: [pods]
     verbs: [list, watch]
   # A scenario makes its systems, load and faults, and removes them when it is done.
+  # The lab's page makes and heals faults, and switches a ShardedStore's mitigator.
   - apiGroups: [faultlab.dev]
     resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, httpfaults, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, nodefaults, orderprocessings, paxosgroups, podfaults, processfaults, quorumstores, raftclusters, replicatedstores, shardedstores, stressfaults]
     verbs: [create, patch, delete]
@@ -193,9 +194,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -215,9 +216,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-agent
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 rules:
   - apiGroups: [apps]
     resources: [daemonsets]
@@ -238,9 +239,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -266,9 +267,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-agent
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -287,9 +288,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -308,9 +309,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   type: ClusterIP
   selector:
@@ -335,9 +336,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-agent
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   selector:
     matchLabels:
@@ -352,9 +353,9 @@ spec:
       labels:
         app.kubernetes.io/name: faultlab-agent
         app.kubernetes.io/part-of: faultlab
-        app.kubernetes.io/version: "0.6.0"
+        app.kubernetes.io/version: "0.7.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: faultlab-0.6.0
+        helm.sh/chart: faultlab-0.7.0
     spec:
       serviceAccountName: faultlab-agent
       enableServiceLinks: false
@@ -366,7 +367,7 @@ spec:
       dnsPolicy: ClusterFirstWithHostNet
       containers:
         - name: agent
-          image: faultlab/faultlab:0.6.0
+          image: faultlab/faultlab:0.7.0
           imagePullPolicy: Never
           command: [faultlab-agent, --at-end, ask, --node, $(NODE_NAME)]
           env:
@@ -439,9 +440,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   replicas: 1
   # One at a time: the volume is one pod's, and so is the leader's lock.
@@ -456,9 +457,9 @@ spec:
       labels:
         app.kubernetes.io/name: faultlab-operator
         app.kubernetes.io/part-of: faultlab
-        app.kubernetes.io/version: "0.6.0"
+        app.kubernetes.io/version: "0.7.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: faultlab-0.6.0
+        helm.sh/chart: faultlab-0.7.0
     spec:
       serviceAccountName: faultlab-operator
       enableServiceLinks: false
@@ -473,7 +474,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: faultlab/faultlab:0.6.0
+          image: faultlab/faultlab:0.7.0
           imagePullPolicy: Never
           command: [faultlab-operator]
           env:
@@ -493,7 +494,7 @@ spec:
             - name: FAULTLAB_WORLD
               value: kubernetes
             - name: FAULTLAB_IMAGE
-              value: faultlab/faultlab:0.6.0
+              value: faultlab/faultlab:0.7.0
             - name: FAULTLAB_IMAGE_PULL_POLICY
               value: Never
             - name: FAULTLAB_NAMESPACES
@@ -569,9 +570,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -833,9 +834,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1080,9 +1081,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1129,9 +1130,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   policyName: faultlab-cross-namespace
   validationActions: [Deny]
@@ -1144,9 +1145,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   policyName: faultlab-pod-faults
   validationActions: [Deny]
@@ -1159,9 +1160,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-operator
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
 spec:
   policyName: faultlab-only-restarts
   validationActions: [Deny]
@@ -1175,9 +1176,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-test
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1192,9 +1193,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-test
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1217,9 +1218,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-test
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1242,9 +1243,9 @@ metadata:
   labels:
     app.kubernetes.io/name: faultlab-test
     app.kubernetes.io/part-of: faultlab
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: faultlab-0.6.0
+    helm.sh/chart: faultlab-0.7.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1261,7 +1262,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: faultlab/faultlab:0.6.0
+      image: faultlab/faultlab:0.7.0
       imagePullPolicy: Never
       command:
         - python3

@@ -48,7 +48,7 @@ data:
           "id": null
         }
       ],
-      "version": "0.6.0",
+      "version": "0.7.0",
       "users": 20,
       "workers": 1,
       "workerPods": null,
