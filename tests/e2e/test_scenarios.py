@@ -65,20 +65,6 @@ EXTENDED = frozenset(
     }
 )
 """One of each further family, which `make extended` runs."""
-FRUGAL = frozenset(
-    {
-        "flapping-link-no-prevote",
-        "multi-leader-last-writer-wins",
-        "paxos-duelling-proposers",
-        "postgres-fenced",
-        "quorum-sloppy",
-        "raft-clock-jump",
-        "redis-power-failure",
-        "redis-sentinel-split-brain",
-        "timestamps-mislead",
-    }
-)
-"""The scenarios that pass with a fraction of a core."""
 CLIENTS = frozenset({"stranger"})
 """Deployments that use a server's image only for its command-line client."""
 CERTAIN = frozenset({"lock-holder-pauses", "redlock-clock-jump", "redlock-forgets"})
@@ -197,7 +183,7 @@ def _needs_several_nodes(scenario: Path) -> bool:
 
 def _marks(path: Path) -> list[pytest.MarkDecorator]:
     name = path.stem
-    marks = [] if name in FRUGAL else [NEEDS_A_CORE]
+    marks = []
     if name in ESSENTIAL:
         marks.append(pytest.mark.essential)
     if name in CERTAIN:
@@ -215,6 +201,7 @@ def _marks(path: Path) -> list[pytest.MarkDecorator]:
     return marks
 
 
+@NEEDS_A_CORE
 @pytest.mark.timeout(RUN_TIMEOUT_S + 60)
 @pytest.mark.parametrize(
     "scenario", [pytest.param(path, marks=_marks(path), id=path.stem) for path in SCENARIOS]
