@@ -84,7 +84,8 @@ async def test_a_run_without_a_load_is_judged_by_what_the_systems_own_clients_wr
     directory = lab.store.get_run_path(NAMESPACE, "run", "one")
     assert read_record(directory).history_complete
     events = list(read_events(directory / "history.ndjson"))
-    assert [event.process for event in events if event.type == "ok"] == [0, 1]  # one of each pod
+    # One of each pod. They wrote at the same time, so the estimates of their clocks decide the order.
+    assert sorted(event.process for event in events if event.type == "ok") == [0, 1]
 
 
 async def test_events_of_members_faults_and_phases_appear_on_the_history_clock(lab: Lab) -> None:
