@@ -9,6 +9,10 @@ from typer.testing import CliRunner
 from faultlab_cli.main import app
 from faultlab_search.compose import project
 
+from tests.support.platforms import needs_linux
+
+pytestmark = needs_linux
+
 PORTS = {"ports": [{"target": 8000}]}
 SOCKET = {"volumes": [{"type": "bind", "source": "/run/docker.sock", "target": "/run/docker.sock"}]}
 

@@ -14,6 +14,7 @@ from faultlab_embedded.images.folders.registry import Folder, FolderRegistry
 from faultlab_search.discovery.inventory import build_inventory
 from faultlab_search.find.fingerprints import compute_fingerprints
 
+from tests.support.platforms import needs_linux
 from tests.unit.search.find.fakes import SHOP, make_shop
 
 CREATED_AT_S = 1_893_456_000
@@ -105,6 +106,7 @@ def test_the_successor_of_an_operators_pod_is_the_same_workload() -> None:
     assert compute(make_pod("first")) == compute(make_pod("second"))
 
 
+@needs_linux
 def test_an_image_from_a_folder_is_known_by_its_content(tmp_path: Path, monkeypatch) -> None:
     def check_out(name: str, files: dict[str, str], age_s: int = 60) -> dict:
         dockerfile = 'FROM python\nCOPY . /app\nCMD ["python", "main.py"]'
