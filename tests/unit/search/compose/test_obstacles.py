@@ -11,8 +11,6 @@ from faultlab_search.compose import project
 
 from tests.support.platforms import needs_linux
 
-pytestmark = needs_linux
-
 PORTS = {"ports": [{"target": 8000}]}
 SOCKET = {"volumes": [{"type": "bind", "source": "/run/docker.sock", "target": "/run/docker.sock"}]}
 
@@ -40,6 +38,7 @@ def test_a_missing_file_names_the_one_that_exists() -> None:
     assert "Did you mean docker-compose.yml?" in plan("compose.yaml")
 
 
+@needs_linux
 def test_one_message_has_all_obstacles() -> None:
     error = plan(
         web={"image": "python:3.11"} | SOCKET,
@@ -56,6 +55,7 @@ def test_one_message_has_all_obstacles() -> None:
         assert part in error
 
 
+@needs_linux
 def test_only_a_service_beside_the_application_is_proposed_for_leaving_out() -> None:
     python = build("python", "FROM python:3.11")
     node = build("node", "FROM node")
@@ -65,6 +65,7 @@ def test_only_a_service_beside_the_application_is_proposed_for_leaving_out() -> 
     assert plan(web=python | PORTS, styles=node).endswith("--without styles")
 
 
+@needs_linux
 def test_the_plan_lists_the_skipped_steps() -> None:
     web = build("web", "FROM python:3.11\nRUN apt-get install -y jq") | PORTS
     assert "Skipped in the build of web: RUN apt-get install (line 2)." in plan(web=web)
