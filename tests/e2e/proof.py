@@ -6,8 +6,7 @@ from typing import Any
 
 from faultlab.history.operations import pair_events
 from faultlab.history.reading import read_events
-from faultlab_operator.runs.reading import read_record, read_run_events
-from faultlab_operator.runs.record import drop_teardown_events
+from faultlab_operator.runs.reading import read_record
 
 from tests.e2e.lab import Lab
 from tests.e2e.recount import discrepancies
@@ -44,14 +43,7 @@ def assert_story_is_true(out: Path, verdict: dict[str, Any]) -> None:
     assert verdict["headline"], "the run has no headline"
     _assert_summary_comes_first(verdict)
     wrong = discrepancies(out, verdict)
-    is_exact = not wrong or any(not discrepancies(out, verdict, count) for count in _list_event_counts(out))
-    assert is_exact, "\n".join([f"the recount of {out} disagrees:", *wrong])
-
-
-def _list_event_counts(out: Path) -> range:
-    """Returns how many events the judge may have read, short of all: members go on reporting meanwhile."""
-    final_count = len(drop_teardown_events(read_run_events(out)))
-    return range(read_record(out).event_count or final_count, final_count)
+    assert not wrong, "\n".join([f"the recount of {out} disagrees:", *wrong])
 
 
 def _assert_summary_comes_first(verdict: dict[str, Any]) -> None:

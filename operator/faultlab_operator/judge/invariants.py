@@ -166,6 +166,7 @@ def iter_system_runs(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterato
             ending=ending,
             name=name.rpartition("/")[2],
             timeline=timeline,
+            recorded_count=record.event_count,
         )
         yield JudgedSystem(name, system, system_run)
 

@@ -50,3 +50,5 @@ class SystemRun(NamedTuple):
     """The system's name."""
     timeline: Sequence[tuple[str, str]] = ()
     """The title, which may be empty, and the fault's name of each entry in the scenario's timeline."""
+    recorded_count: int = 0
+    """How many events the run had when judging began; 0 if unknown. The judge may miss later events."""

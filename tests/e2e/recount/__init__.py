@@ -19,13 +19,13 @@ for _module in pkgutil.iter_modules(__path__):
     import_module(f"{__name__}.{_module.name}")
 
 
-def discrepancies(directory: Path, verdict: Json, event_count: int | None = None) -> list[str]:
+def discrepancies(directory: Path, verdict: Json) -> list[str]:
     """Returns what is wrong or not recounted in the verdict's summary, blame, damage, figures, story and
-    parts. With `event_count`, only that many events are read.
+    parts.
     """
     parts = [f"{part['name']}: {part['happened']}" for part in verdict["parts"]]
     verdict_summary = verdict.get("lesson") or {}
-    run = Run(directory, verdict_summary.get("blamed", ()), event_count)
+    run = Run(directory, verdict_summary.get("blamed", ()))
     cause = re.split(r"(?<=\.) (?=[A-Z])", verdict_summary.get("cause", ""))
     top = [verdict_summary.get("happened", ""), *cause, *verdict_summary.get("remarks", ())]
     headline = [sentence for sentence in verdict["headline"] if sentence != verdict_summary.get("cause")]

@@ -50,12 +50,12 @@ class Call:
 class Run:
     """The two files. All times are nanoseconds on the history's clock."""
 
-    def __init__(self, directory: Path, blamed: Iterable[str] = (), event_count: int | None = None) -> None:
+    def __init__(self, directory: Path, blamed: Iterable[str] = ()) -> None:
         self.directory = directory
         self.blamed = frozenset(blamed)
         """The names of the faults that the verdict blames: a claim, which `blame.py` checks."""
         self.history = _lines(directory / "history.ndjson")
-        events = [event for event in _lines(directory / "events.ndjson")[:event_count] if "timeNs" in event]
+        events = [event for event in _lines(directory / "events.ndjson") if "timeNs" in event]
         done = [e["timeNs"] for e in events if (e["type"], e.get("subject")) == ("PhaseChanged", "Done")]
         self.events = sorted(
             (event for event in events if not done or event["timeNs"] <= done[0]), key=lambda e: e["timeNs"]

@@ -3,6 +3,7 @@
 Keys are placed by CRC16, the default, as in every library scenario that injects a fault into a ShardedStore.
 """
 
+import json
 import re
 from binascii import crc_hqx
 from collections.abc import Iterator
@@ -191,10 +192,16 @@ def _under_load(run: Run, phase: str | None = None) -> range:
     return range(first.start, end_of(run, phase))
 
 
+def _list_samples(run: Run) -> list[Json]:
+    """Returns the samples of the load that had been recorded when judging began."""
+    count = json.loads((run.directory / "run.json").read_text()).get("eventCount")
+    return [event for event in run.of_type("LoadSeen") if not count or event["id"] <= count]
+
+
 def _served(run: Run, start: int, end: int) -> dict[str, float]:
     """Returns each node's mean rate in the period, from the intervals in which the node measured it."""
     intervals = []
-    for event in run.of_type("LoadSeen"):
+    for event in _list_samples(run):
         for node, seconds, served, _, _, age, *_ in event["facts"]["intervals"]:
             intervals.append((event["timeNs"] - round(age * 10**9), round(seconds * 10**9), node, served))
     previous_end: dict[str, int] = {}
@@ -225,7 +232,7 @@ def imbalance_before(run: Run) -> float:
 def imbalance_after(run: Run, phase: str | None = None) -> float:
     """Returns the imbalance in the last five seconds, among the nodes that were still there in the last."""
     load = _under_load(run, phase)
-    samples = run.of_type("LoadSeen")
+    samples = _list_samples(run)
     last = next((event for event in samples if event["timeNs"] >= load.stop - 10**9), samples[-1])
     served = _served(run, max(load.start, load.stop - 5 * 10**9), load.stop)
     rates = [rate for node, rate in served.items() if node in last["facts"]["nodes"]]

@@ -58,6 +58,12 @@ def build_series(events: Sequence[RunEvent], *, is_drawn: bool = False) -> LoadS
     return LoadSeries(timed, is_drawn=is_drawn)
 
 
+def build_run_series(run: SystemRun) -> LoadSeries:
+    """Returns the load without the samples that came during judging, so that judging again gives the same."""
+    count = run.recorded_count
+    return build_series([event for event in run.events if not count or event.id <= count])
+
+
 def find_load_window(run: SystemRun) -> tuple[int, int]:
     """Returns when the load began and ended, without the final reads. Both are 0 without operations."""
     if not run.operations:
@@ -73,7 +79,7 @@ def find_load_window(run: SystemRun) -> tuple[int, int]:
 def measure_ending(run: SystemRun) -> LoadDistribution | None:
     """Returns the load in its last `WINDOW_S` seconds; None if no node reported any of them."""
     first_ns, last_ns = find_load_window(run)
-    series = build_series(run.events)
+    series = build_run_series(run)
     load = series.measure(max(first_ns, last_ns - WINDOW_S * NS_PER_S), last_ns)
     if load is None:
         return None
@@ -85,7 +91,7 @@ def measure_ending(run: SystemRun) -> LoadDistribution | None:
 def measure_beginning(run: SystemRun) -> LoadDistribution | None:
     """Returns the load in the second before the first mitigation or move, or else in its first seconds."""
     first_ns, last_ns = find_load_window(run)
-    series = build_series(run.events)
+    series = build_run_series(run)
     acted_ns = next(
         (event.time_ns for event in run.events if event.type in ("CureApplied", "MoveBegun")), None
     )

@@ -13,7 +13,7 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.damage import sample_onsets
-from faultlab_operator.systems.sharding.heat import WINDOW_S, build_series, find_end_ns, find_load_window
+from faultlab_operator.systems.sharding.heat import WINDOW_S, build_run_series, find_end_ns, find_load_window
 from faultlab_operator.systems.sharding.load_series import LoadSeries
 
 NO_CAPACITY: Final = "BUSY"
@@ -36,7 +36,7 @@ def measure_refused_share(run: SystemRun) -> Measurement:
     busy = [operation.start for operation in load if _is_refused(operation)]
     share = len(busy) / len(load)
     # A takeover that ends early in the window leaves the later seconds as evidence.
-    series = build_series(run.events)
+    series = build_run_series(run)
     inevitable = max(_count_inevitable(run, series, start, last) for start in range(first, last, NS_PER_S))
     clause = "operations were refused for lack of capacity"
     when = run.ending.phrase

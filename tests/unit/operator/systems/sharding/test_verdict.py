@@ -219,6 +219,13 @@ def test_balance_is_that_of_the_loads_last_seconds() -> None:
     assert SYSTEM_MEASURES["balanced"].by.take(loaded([]))[:2] == (None, "no node reported any load")
 
 
+def test_a_sample_that_arrives_during_judging_does_not_change_the_balance() -> None:
+    take = SYSTEM_MEASURES["balanced"].by.take
+    run = loaded([*HOT, *COOL[:-1], HOT[0]])
+    assert take(run).number > 1.4
+    assert take(run._replace(recorded_count=19)).number == pytest.approx(1.1)
+
+
 def test_the_final_read_makes_no_hot_spots() -> None:
     found = (23.0, "HotSpotFound", "finds a hot range, shard 1: the busiest node has 4.0 times the mean")
     section = SYSTEM.display.report_section(loaded(COOL + COOL + LAST, found))
