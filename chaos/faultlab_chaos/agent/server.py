@@ -264,6 +264,8 @@ class Agent:
 
     async def _get_leftovers(self, _request: web.Request) -> web.Response:
         """Responds with what the injectors find left behind on this node."""
+        # The checks inject real faults in the agent's own container, which would look like leftovers.
+        await asyncio.shield(self._start_capability_checks())
         return _make_json_response(await self._run_in_injection_thread(self._manager.leftovers))
 
     async def _get_capabilities(self, _request: web.Request) -> web.Response:

@@ -1,7 +1,9 @@
 """How the agent starts, and what it refuses to start with."""
 
+import asyncio
 import subprocess
 import sys
+import threading
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
 
@@ -9,11 +11,13 @@ import pytest
 from aiohttp.test_utils import TestClient, TestServer
 
 from faultlab_chaos.agent import server
-from faultlab_chaos.contract.wire import Capabilities, InjectionsStatus, InjectionState, PodRef
+from faultlab_chaos.contract.signing import Signer
+from faultlab_chaos.contract.wire import Capabilities, InjectionsStatus, InjectionState, Leftovers, PodRef
 from faultlab_chaos.errors import KeyFileError
 from faultlab_chaos.main import KeyFile, main, read_key, split_listen
 
 from tests.support.agents import make_verifier, send_signed
+from tests.support.polling import until
 
 
 def test_the_key_is_read_without_its_newline(tmp_path: Path) -> None:
@@ -91,13 +95,19 @@ assert aiohttp.ClientSession is sys.modules["aiohttp.client"].ClientSession
     subprocess.run([sys.executable, "-c", script], check=True)
 
 
-async def test_checks_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def node(monkeypatch: pytest.MonkeyPatch) -> Mock:
+    """The injection manager and the capability checks of an agent that adopts an injection."""
     adopted = InjectionsStatus((InjectionState("cut", "lab", PodRef("", "", ""), True),))
     node = Mock()
     node.read.return_value = node.put.return_value = adopted
     node.detect.return_value = Capabilities("", "", ())
     monkeypatch.setattr(server, "InjectionManager", lambda _: node)
     monkeypatch.setattr(server, "capabilities", node)
+    return node
+
+
+async def test_checks_wait_until_adopted_leases_are_renewed(node: Mock) -> None:
     app = server.Agent(Mock(), make_verifier(), AsyncMock()).build_app()
     async with TestClient(TestServer(app)) as client:
         assert (
@@ -105,3 +115,22 @@ async def test_checks_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.
         ).status == 200
         assert (await send_signed(client, "GET", "/v1/capabilities")).status == 200
     assert [name for name, *_ in node.method_calls if name in ("put", "detect")] == ["put", "detect"]
+
+
+async def test_the_search_for_leftovers_waits_for_the_end_of_the_checks(node: Mock) -> None:
+    """The checks inject real faults into processes of the agent's own container."""
+    may_end = threading.Event()
+    node.detect.side_effect = may_end.wait
+    node.leftovers.return_value = Leftovers(())
+    signer = Signer()
+    app = server.Agent(Mock(), make_verifier(), AsyncMock()).build_app()
+    async with TestClient(TestServer(app)) as client:
+        try:
+            search = asyncio.create_task(send_signed(client, "GET", "/v1/leftovers", signer=signer))
+            await until(lambda: node.detect.called or node.leftovers.called)
+            assert (await send_signed(client, "GET", "/v1/injections", signer=signer)).status == 200
+            assert not node.leftovers.called
+        finally:
+            may_end.set()
+        assert (await search).status == 200
+        assert node.leftovers.called
