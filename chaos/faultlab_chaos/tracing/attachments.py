@@ -323,17 +323,24 @@ def describe_stray_tracer(container: Container) -> str:
 
     Empty if there is none.
     """
-    if (worker := _workers.get(container)) is not None:
-        with worker.lock:
-            worker.read_reports()
-            if not worker.gone and not all(report.ended for report in worker.reports.values()):
-                return ""
     for process in read_process_tree(container.pid):
         tracer = read_status(process).get("TracerPid", "0")
+        # Checked between the two reads of /proc, because another thread may attach or detach meanwhile.
+        if _has_active_effect(container):
+            break
         with suppress(OSError):
             if _WORKER_PROGRAM.encode() in Path(f"/proc/{tracer}/cmdline").read_bytes():
                 return f"process {process} is still traced by worker {tracer}"
     return ""
+
+
+def _has_active_effect(container: Container) -> bool:
+    """Returns whether this agent has a worker in the container with an effect that has not ended."""
+    if (worker := _workers.get(container)) is None:
+        return False
+    with worker.lock:
+        worker.read_reports()
+        return not worker.gone and not all(report.ended for report in worker.reports.values())
 
 
 def _get_brief_lease_ms(timeout_s: float) -> int:

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import sys
 import time
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 
 import pytest
 from msgspec.structs import replace
@@ -75,6 +75,21 @@ def test_a_fault_ends_with_its_agent_and_is_a_leftover_to_another(node: Node, pr
         agent.kill()
     assert program.receive() is None
     wait_until(lambda: not ProcessInjector(node).leftovers(), "detached")
+
+
+def test_a_tracer_that_attaches_during_the_search_is_no_leftover(
+    node: Node, program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Observers attach in other threads than the search's."""
+    with closing(attachments.Attacher(TIMEOUT_S)) as attacher, ExitStack() as pauses:
+
+        def attach_and_read(process):
+            pauses.enter_context(attacher.pause_briefly(program.container))
+            return read_process_tree(process)
+
+        monkeypatch.setattr(attachments, "read_process_tree", attach_and_read)
+        assert not ProcessInjector(node).leftovers()
+        assert program.tracer
 
 
 @pytest.mark.slow
