@@ -189,7 +189,8 @@ async def test_a_tcp_stream_stays_intact_under_every_effect_but_reset(lab: Netwo
     await lab.inject(fault)
     for pod in (a, b):
         pod.forget_neighbours()
-    data = random.Random(1).randbytes(500_000)
+    # At 2 %, an effect misses all of 1,400 packets less than once in 10^12 runs.
+    data = random.Random(1).randbytes(2_100_000)
     with connected(a, b, ipv6) as (client, server), server.makefile("rb") as stream:
         threading.Thread(target=client.sendall, args=(data,)).start()
         assert stream.read(len(data)) == data
