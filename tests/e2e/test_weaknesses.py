@@ -11,11 +11,13 @@ from typing import Any
 import pytest
 import yaml
 
+from faultlab_operator.judge.doubts import LOAD_STOOD_STILL, MACHINE_BUSY
 from faultlab_operator.runs.diagnostics import read_containers, read_logs
 
 from tests.e2e.lab import NEEDS_A_CORE, Lab
 from tests.e2e.proof import assert_story_is_true
-from tests.e2e.weaknesses.table import ROWS
+from tests.e2e.weaknesses.table import ROWS, Row
+from tests.support.deadlines import assert_in_time, retry_if_late
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), NEEDS_A_CORE]
 IN_CI = {
@@ -30,6 +32,7 @@ WEAK_ONE_IN_CI = {
 }
 """Further weak subjects, whose twins are much like those of the rows above."""
 BOTH = {"weak": True, "twin": False}
+MACHINE_DOUBTS = frozenset({LOAD_STOOD_STILL.name, MACHINE_BUSY.name})
 NEIGHBOUR = """
 import random, sys, time
 
@@ -95,15 +98,30 @@ def cases(rows: dict[str, Any], sides: dict[str, bool], prefix: str = "") -> lis
     ],
 )
 def test_a_weak_subject_fails_and_its_twin_passes(
-    judge: Judge, name: str, weak: bool, tmp_path: Path
+    judge: Judge, name: str, weak: bool, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    verdict, printed = judge(name, weak)
-    assert verdict["verdict"] == (ROWS[name].verdict if weak else "Pass"), printed
-    assert not weak or re.search(ROWS[name].shows, verdict["reasons"][0]), printed
-    assert verdict["cpu"] or not verdict["service"], "the machine's CPU pressure was not recorded"
-    assert_story_is_true(tmp_path / "out", verdict)
-    if name == "no-persistence":
-        _assert_killed_container_left_its_log(tmp_path / "out")
+    def attempt(_scale: int) -> None:
+        verdict, printed = judge(name, weak)
+        assert verdict["cpu"] or not verdict["service"], "the machine's CPU pressure was not recorded"
+        assert_story_is_true(tmp_path / "out", verdict)
+        _assert_verdict_of_row(verdict, ROWS[name], weak, printed)
+        if name == "no-persistence":
+            _assert_killed_container_left_its_log(tmp_path / "out")
+
+    if request.node.get_closest_marker("soak"):  # The soak has a quiet machine, and counts every outcome.
+        attempt(1)
+    else:
+        retry_if_late(attempt)
+
+
+def _assert_verdict_of_row(verdict: dict[str, Any], row: Row, weak: bool, printed: str) -> None:
+    """Raises TooLate only if the lab measured that the machine left the run undecided."""
+    is_right = verdict["verdict"] == (row.verdict if weak else "Pass")
+    if is_right and weak:
+        is_right = bool(re.search(row.shows, verdict["reasons"][0]))
+    if verdict["verdict"] == "Inconclusive" and MACHINE_DOUBTS.intersection(verdict["doubts"]):
+        assert_in_time(is_right, printed)
+    assert is_right, printed
 
 
 def _assert_killed_container_left_its_log(out: Path) -> None:
