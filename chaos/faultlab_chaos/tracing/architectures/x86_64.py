@@ -1,5 +1,6 @@
 """x86-64: its system calls, registers and jumps."""
 
+import re
 import signal
 import struct
 from collections.abc import Sequence
@@ -36,12 +37,23 @@ _MOVABS = {
 }
 _SYSCALL = b"\x0f\x05"
 _MASK_BYTES = 8
-_MOVABLE = (
-    *(b"\xf3\x0f\x1e\xfa", b"\x48\x89\xe5", b"\x48\x83\xe4\xf0"),  # endbr64; mov %rsp,%rbp; and $-16,%rsp
-    *(bytes([register]) for register in range(0x50, 0x58)),  # push
-    *(bytes([0x41, register]) for register in range(0x50, 0x58)),
+_MOVABLE = re.compile(
+    rb"""
+      \xf3\x0f\x1e\xfa                  # endbr64
+    | [\x40-\x47]? [\xb8-\xbf] .{4}     # mov of a 32-bit constant
+    | [\x40-\x4f]? (?:                  # an optional REX prefix, and then:
+        [\x50-\x57]                     # push
+      | [\x01\x03\x09\x0b\x21\x23\x29\x2b\x31\x33\x39\x3b\x63\x85\x89\x8b] [\xc0-\xff]  # on two registers
+      | \x83 [\xc0-\xff] .              # on a register and an 8-bit constant
+      | \x81 [\xc0-\xff] .{4}           # on a register and a 32-bit constant
+    )
+    """,
+    re.VERBOSE | re.DOTALL,
 )
-"""The position-independent instructions with which compilers begin a function."""
+"""An instruction whose operands are registers and constants, so that it does the same at any address.
+
+Compilers mix such instructions into a function's prologue in any order.
+"""
 
 
 class X86_64(Architecture):
@@ -119,12 +131,14 @@ class X86_64(Architecture):
         prologue = image[function : function + 32]
         moved = 0
         while moved < self.jump_bytes:
-            instruction = next((movable for movable in _MOVABLE if prologue.startswith(movable, moved)), None)
+            if (tail_call := self.decode_jump_target(image, function + moved)) is not None:
+                return prologue[:moved] + self.encode_jump(at + moved, tail_call)
+            instruction = _MOVABLE.match(prologue, moved)
             if instruction is None:
                 raise KernelRefused(
                     f"the vDSO's clock_gettime begins with unknown instructions: {prologue.hex()}"
                 )
-            moved += len(instruction)
+            moved = instruction.end()
         return prologue[:moved] + self.encode_jump(at + moved, function + moved)
 
 
