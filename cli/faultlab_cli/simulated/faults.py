@@ -6,6 +6,7 @@ A NetworkFault has the agent's own effects, applied to whole messages in place o
 import random
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from math import ceil
 from typing import Any
 
 from msgspec import structs
@@ -17,6 +18,7 @@ from faultlab.systems.raft.simulation.cluster import RaftSimulation
 from faultlab_chaos.contract import effects
 from faultlab_chaos.contract.wire import Counter
 from faultlab_chaos.traffic.stages import STAGES, Stage
+from faultlab_operator.common.times import NS_PER_S, parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.faults import network
 from faultlab_operator.faults.contract import Scope
@@ -108,10 +110,11 @@ class SimulatedFaults:
         self._heal_functions: dict[str, Callable[[FaultRecord], FaultRecord]] = {}
         self._targets: dict[str, tuple[str, ...]] = {}
         """The targets of each NetworkFault, by its name."""
+        self._extended: set[str] = set()
         self.states: dict[str, ObservedFault] = {}
 
-    def create(self, name: str, manifest: Mapping[str, Any], seed: int) -> None:
-        """Injects the fault, records its state, and schedules its healing after its duration.
+    def create(self, name: str, manifest: Mapping[str, Any], seed: int, extend_up_to: str | None) -> None:
+        """Injects the fault, records its state, and schedules its end after its duration.
 
         Does nothing if its target depends on a leader that is not yet known. A refused fault is recorded as
         over, with the reason.
@@ -134,15 +137,44 @@ class SimulatedFaults:
             structs.replace(record, injected_at=self._now()),
             selected_at=self._now(),
             hit=self._targets.get(name, record.cut_off),
+            awaits_release=extend_up_to is not None,
         )
-        self._simulation.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)
+        self._simulation.loop.after(int(Duration(duration).ms * 1e6), self._end_or_extend, name, extend_up_to)
+
+    def release(self, name: str) -> None:
+        """Lets the fault end as planned or, if it has been extended, at its next whole second."""
+        state = self.states[name] = replace(self.states[name], awaits_release=False)
+        if name in self._extended:
+            duration = Duration(f"{ceil(self._measure_age_s(name))}s")
+            if duration.ms < Duration(state.record.spec["duration"]).ms:
+                self._set_duration(name, duration)
 
     def heal(self, name: str) -> None:
         """Undoes the fault's effect and records the fault as healed, unless it is already over."""
         if heal := self._heal_functions.pop(name, None):
             state = self.states[name]
             record = structs.replace(heal(state.record), healed_at=self._now())
-            self.states[name] = replace(state, record=record, over=True, closed=True)
+            self.states[name] = replace(state, record=record, over=True, closed=True, awaits_release=False)
+
+    def _end_or_extend(self, name: str, extend_up_to: str | None) -> None:
+        if extend_up_to and self.states[name].awaits_release:
+            self._extended.add(name)
+            self._set_duration(name, Duration(extend_up_to))
+        else:
+            self.heal(name)
+
+    def _set_duration(self, name: str, duration: Duration) -> None:
+        """Records the fault's new duration, and schedules its heal after that."""
+        state = self.states[name]
+        record = structs.replace(state.record, spec={"duration": str(duration)})
+        self.states[name] = replace(state, record=record)
+        left_s = duration.seconds - self._measure_age_s(name)
+        self._simulation.loop.after(round(left_s * NS_PER_S), self.heal, name)
+
+    def _measure_age_s(self, name: str) -> float:
+        injected_at = self.states[name].record.injected_at
+        assert injected_at is not None
+        return (parse_time(self._now()) - parse_time(injected_at)).total_seconds()
 
     def _cut(self, record: FaultRecord, manifest: Mapping[str, Any], scope: Scope, seed: int) -> FaultRecord:
         """Cuts the links that a NetworkPartition selects, and returns the fault's updated record.

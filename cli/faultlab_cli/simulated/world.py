@@ -53,7 +53,9 @@ from faultlab_operator.scenario.environment import (
     ObservedSystem,
     OfferAtMost,
     Progress,
+    ReleaseFault,
 )
+from faultlab_operator.scenario.fault_length import FaultOperations
 from faultlab_operator.scenario.load_changes import build_load_patch, build_load_specs
 from faultlab_operator.scenario.manifests import (
     build_fault_manifest,
@@ -97,6 +99,7 @@ class SimulatedEnvironment:
         self._supervisor = Supervisor(self.sim)
         self._pod = get_load_pod_name(get_load_name(scenario))
         self._faults = SimulatedFaults(self.sim, self._pod, self.now)
+        self._fault_operations = FaultOperations()
         self._users: SimulatedLoad | None = None
         self._load_started_at: str | None = None
         self._deployed = False
@@ -122,13 +125,13 @@ class SimulatedEnvironment:
 
     async def observe(self) -> Observation:
         """Returns the current state of the simulated run."""
+        status = None if self._users is None else self._users.get_status()
         return Observation(
             systems={self._system: self._observe_system()},
             refusals=(),  # The scenario and all that it creates were already admitted.
-            load=ObservedLoad()
-            if self._users is None
-            else ObservedLoad(exists=True, status=self._users.get_status()),
+            load=ObservedLoad(exists=status is not None, status=status),
             faults=dict(self._faults.states),
+            fault_operations=self._fault_operations.count(self._faults.states, status),
             history_collected=(self.directory / HISTORY_FILE).exists(),
             verdict=self._verdict,
             judge_error=self._judge_error,
@@ -146,13 +149,11 @@ class SimulatedEnvironment:
                 self._supervisor.start()
             case ApplyLoad() if self._users is None:
                 self._start_load()
-            case CreateFault(index, name, _, duration):
+            case CreateFault(index, name, _, extend_up_to):
                 fault = build_fault_manifest(
                     self.scenario, index, name, self.seed, choose_hit=action.choose_hit
                 )
-                if duration is not None:
-                    fault["spec"]["duration"] = duration
-                self._faults.create(name, fault, self.seed + index)
+                self._faults.create(name, fault, self.seed + index, extend_up_to)
             case ChangeLoad(changed) if self._users is not None:
                 manifest = build_load_manifest(self.scenario, self.seed)
                 manifest["spec"] = build_load_specs(self.scenario.spec)[changed]
@@ -160,6 +161,8 @@ class SimulatedEnvironment:
                 self._users.apply_offer(build_offer(LoadTest.parse(manifest), PROTOCOL_WITH_SESSIONS))
             case ChangeSystem(_, changed):
                 self._applied_changes = changed + 1  # It only begins a phase.
+            case ReleaseFault(name):
+                self._faults.release(name)
             case HealFault(name):
                 self._faults.heal(name)
             case BeginPlan() if self._users is not None:

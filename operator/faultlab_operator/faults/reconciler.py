@@ -28,6 +28,7 @@ from faultlab_operator.faults.continuity import AGENT_WAIT_S, ContinuityTracker
 from faultlab_operator.faults.contract import ApiPass, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
 from faultlab_operator.faults.expiry import enforce_starting_deadline
+from faultlab_operator.faults.extension import update_extension
 from faultlab_operator.faults.gaps import GapController, seconds_until_change
 from faultlab_operator.faults.impact import (
     describe_restarts,
@@ -186,8 +187,10 @@ class FaultReconciler:
         status = fault.status
         if refusal is not None:
             await write.interrupt(refusal.reason, str(refusal))
+        ending = refusal is not None or is_heal_requested(fault)
+        if update_extension(fault, self._services.clock.now(), is_ending=ending):
+            await write.save()
         if (api := FAULTS[fault.kind_name].get_api(fault)) is not None:
-            ending = refusal is not None or is_heal_requested(fault)
             if not status.injected_at and not ending:
                 self._announce(fault, write)
             return await api.step(fault, ApiPass(self._services.kube, self._services.clock, write, ending))
@@ -477,7 +480,7 @@ class FaultReconciler:
         assert fault.status.heals_at is not None
         end = max(self._compute_end(fault), self._services.clock.now())
         # A fault's kind may bring its end forward, but never postpone it.
-        if end < parse_time(fault.status.heals_at):
+        if end < parse_time(fault.status.heals_at) and not fault.status.extended_to:
             fault.status.heals_at = format_time(end)
         if seconds_until_change(fault, self._services.clock.now()) <= 0:
             if fault.status.lifted:

@@ -355,6 +355,9 @@ class FaultStatus(_OrderedModel, Status):
     injected_at: Time | None = Field(default=None, description="All nodes have applied it.")
     observed_at: Time | None = Field(default=None, description="Its effect was measured.")
     heals_at: Time | None = Field(default=None, description="When the fault will end.")
+    extended_to: Duration | None = Field(
+        default=None, description="The longer duration that a Scenario's `extendUpTo` has given it."
+    )
     healed_at: Time | None = Field(default=None, description="All nodes have removed it.")
     heal_verified_at: Time | None = Field(default=None, description="Measurements confirmed the heal.")
     gaps: list[Gap] = Field(default_factory=list, max_length=MAX_GAPS, description="The latest gaps.")

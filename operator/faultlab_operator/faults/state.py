@@ -18,6 +18,7 @@ from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import Key, get_object_key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.errors import Refusal
+from faultlab_operator.faults.extension import may_go_on
 from faultlab_operator.faults.leases import InjectionsByNode
 from faultlab_operator.faults.pods import PodLocation
 from faultlab_operator.faults.resource import FaultResource
@@ -169,7 +170,8 @@ def is_wanted(fault: FaultResource, now: datetime) -> bool:
     status = fault.status
     if is_finished(fault) or not status.is_true("Selected") or fault.spec.dry_run or is_heal_requested(fault):
         return False
-    return now < (parse_time(status.heals_at) if status.heals_at else compute_starting_deadline(fault, now))
+    end = parse_time(status.heals_at) if status.heals_at else compute_starting_deadline(fault, now)
+    return now < end or may_go_on(fault, now)  # Its lease must not wait for the new end to be saved.
 
 
 def check_room(

@@ -160,6 +160,8 @@ class ObservedFault:
     """The ids of the containers that the fault has recently ended on purpose."""
     hit: tuple[str, ...] = ()
     """The members that the fault has hit so far: its targets, or the cut-off side of a partition."""
+    awaits_release: bool = False
+    """Whether the fault goes on after its duration unless a `ReleaseFault` comes."""
 
 
 @dataclass(frozen=True)
@@ -171,6 +173,8 @@ class Observation:
     """Why the scenario cannot run as written. None until the dry run has been made."""
     load: ObservedLoad = ObservedLoad()
     faults: dict[str, ObservedFault] = field(default_factory=dict)
+    fault_operations: Mapping[str, int] = field(default_factory=dict)
+    """How many operations each fault that awaits its release has met at least."""
     change_errors: dict[Key, str] = field(default_factory=dict)
     """Why the latest attempt to change a system or the LoadTest failed, if it did."""
     seed: int = 0
@@ -249,8 +253,8 @@ class CreateFault:
     name: str
     begins_at: datetime | None = None
     """When the fault is to begin. None means at once."""
-    duration: str | None = None
-    """Replaces the planned duration of a fault that is extended."""
+    extend_up_to: str | None = None
+    """How long the fault may go on unless a `ReleaseFault` comes. None if it ends as planned."""
     hit: Mapping[int, tuple[str, ...]] = field(default_factory=dict, hash=False)
     """The members that earlier entries of the timeline hit, by the indexes that the fault's `hitBy` names."""
 
@@ -279,6 +283,13 @@ class ChangeLoad:
     """Applies the load's next change. `changed` is the number that it has carried out already."""
 
     changed: int
+
+
+@dataclass(frozen=True)
+class ReleaseFault:
+    """Lets a fault that could be extended end: as planned, or now if its planned end has passed."""
+
+    name: str
 
 
 @dataclass(frozen=True)
@@ -334,6 +345,7 @@ type Action = (
     | CheckRecovery
     | ChangeSystem
     | ChangeLoad
+    | ReleaseFault
     | HealFault
     | FinishLoad
     | CollectHistory

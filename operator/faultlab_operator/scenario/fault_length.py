@@ -1,24 +1,54 @@
-"""Predicts whether a store's faults will meet enough operations, and extends those that allow it. Pure.
-
-The length is chosen before the fault is created, so an extended fault ends by itself like any other.
+"""Decides how long a store's faults are extended to meet enough operations, and warns of faults that are
+likely to meet too few.
 """
 
+from collections.abc import Mapping
 from math import ceil
 from typing import Final
 
+from faultlab.contract.load import LoadStatus
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.extension import MAX_EXTENDED
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import format_fault_name
 from faultlab_operator.scenario.environment import Observation, ObservedFault, ObservedLoad
 from faultlab_operator.scenario.load_calibration import MIN_MEASURED_S
 from faultlab_operator.scenario.nemesis.plan import ScriptedFault, plan_faults
-from faultlab_operator.scenario.resource import MAX_EXTENDED, ScenarioSpec, TimelineEntry
+from faultlab_operator.scenario.resource import ScenarioSpec, TimelineEntry
+from faultlab_operator.scenario.steady.last_periods import STATUS_AGE_S
 
-EXTENSION_MARGIN: Final = 3.0
-"""An extended fault is planned for this many times the operations that it needs. Clients that the fault
-cuts off wait instead of sending, and a busy machine may get busier."""
+ADVICE_MARGIN: Final = 3.0
+"""A warning advises a length for this many times the operations needed. Clients that the fault cuts off wait
+instead of sending, and a busy machine may get busier."""
 WARNING_MARGIN: Final = 1.25
 """The user is warned if even an undisturbed load would send less than this many times what is needed."""
+
+
+class FaultOperations:
+    """Counts the operations that faults meet, from the load's totals.
+
+    A restarted operator counts from zero again, which only makes a fault longer.
+    """
+
+    def __init__(self) -> None:
+        self._invoked_before: dict[str, int] = {}
+
+    def count(self, faults: Mapping[str, ObservedFault], status: LoadStatus | None) -> dict[str, int]:
+        """Returns `Observation.fault_operations`. Call it on every reconcile, since it notes the total at
+        each fault's start.
+        """
+        counts: dict[str, int] = {}
+        for name, fault in faults.items():
+            began_at = fault.record.began_at if fault.record.when else fault.record.injected_at
+            if status is None or began_at is None or not fault.awaits_release:
+                continue
+            # The totals of a load's workers are older than its status.
+            if (parse_time(status.wall_time) - parse_time(began_at)).total_seconds() >= STATUS_AGE_S:
+                completed = status.ok + status.fail + status.info
+                # Each user may have had an operation open, which does not count for the fault.
+                counts[name] = completed - self._invoked_before.setdefault(name, completed + status.users)
+        return counts
 
 
 def get_needed_operations(spec: ScenarioSpec, load: ObservedLoad) -> int:
@@ -26,18 +56,19 @@ def get_needed_operations(spec: ScenarioSpec, load: ObservedLoad) -> int:
     return spec.minimum_operations_per_fault or load.min_operations_per_fault
 
 
-def choose_extended_duration(
-    spec: ScenarioSpec, entry: TimelineEntry, observed: Observation
-) -> Duration | None:
-    """Returns a longer duration for the entry's fault; None if the fault keeps the one that was written."""
+def get_allowed_extension(spec: ScenarioSpec, entry: TimelineEntry) -> Duration | None:
+    """Returns the duration to which the entry's fault may be extended; None if it keeps the written one."""
     written = entry.fault.spec.duration
     limit = entry.extend_up_to
-    rate = _estimate_rate(spec, observed)
-    if written is None or limit is None or not rate or _has_fixed_end(spec, entry):
+    if written is None or limit is None or limit.ms <= written.ms or _has_fixed_end(spec, entry):
         return None
-    needed_s = ceil(EXTENSION_MARGIN * get_needed_operations(spec, observed.load) / rate)
-    duration = limit if needed_s >= limit.seconds else Duration(f"{needed_s}s")
-    return duration if duration.ms > written.ms else None
+    # The duration of a fault that replaces pods does not say how long the fault lasts.
+    return None if FAULTS[entry.fault.kind].replaces else limit
+
+
+def has_met_enough_operations(spec: ScenarioSpec, observed: Observation, name: str) -> bool:
+    """Returns whether the fault of this name has met the operations that it needs."""
+    return observed.fault_operations.get(name, 0) >= get_needed_operations(spec, observed.load)
 
 
 def get_extension_s(entry: TimelineEntry, fault: ObservedFault | None) -> float:
@@ -66,7 +97,7 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
     """Returns a warning if the timeline's fault `index` is likely to meet too few operations; else empty."""
     entry = spec.timeline[index]
     rate = _estimate_rate(spec, observed)
-    duration = choose_extended_duration(spec, entry, observed) or entry.fault.spec.duration
+    duration = get_allowed_extension(spec, entry) or entry.fault.spec.duration
     # The duration of a fault that replaces pods, or of a window, does not say how long the fault lasts.
     if (
         duration is None
@@ -80,7 +111,7 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
     expected = int(rate * duration.seconds)
     if expected >= WARNING_MARGIN * needed:
         return ""
-    enough_s = min(ceil(EXTENSION_MARGIN * needed / rate), int(MAX_EXTENDED.seconds))
+    enough_s = min(ceil(ADVICE_MARGIN * needed / rate), int(MAX_EXTENDED.seconds))
     advice = f"`--set timeline.{index}.extendUpTo={enough_s}s`"
     if _has_fixed_end(spec, entry):
         advice = (

@@ -16,6 +16,7 @@ from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key
 from faultlab_operator.errors import KubeError, StorageError
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.extension import EXTEND_UP_TO
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
 from faultlab_operator.judge.unrecovered import describe_members
 from faultlab_operator.judge.verdict_file import read_verdict
@@ -48,6 +49,7 @@ from faultlab_operator.scenario.environment import (
     ObservedSystem,
     OfferAtMost,
     Progress,
+    ReleaseFault,
 )
 from faultlab_operator.scenario.load_changes import build_load_patch
 from faultlab_operator.scenario.manifests import (
@@ -138,6 +140,7 @@ class KubernetesEnvironment:
             refusals=run.refusals,
             load=load,
             faults={**faults, **observation.observe_deleted_faults(scenario, faults)},
+            fault_operations=run.fault_operations.count(faults, load.status),
             change_errors=dict(run.change_errors),
             seed=self._seed,
             # A load that may stop by itself would leave such a fault never injected.
@@ -201,21 +204,8 @@ class KubernetesEnvironment:
             case BeginPlan():
                 offer = LoadOffer(begin=True)
                 await self._services.loads.offer(self._namespace, get_load_name(self._scenario), offer)
-            case CreateFault(index, name, begins_at, duration):
-                system = self._run.recovered_system
-                left_out = self._run.left_out
-                manifest = build_fault_manifest(
-                    self._scenario, index, name, self._seed, system, left_out, action.choose_hit
-                )
-                # A fault's spec is immutable, so a repeated action must not change the first choice.
-                if duration := self._run.fault_durations.setdefault(name, duration):
-                    manifest["spec"]["duration"] = duration
-                if begins_at is not None:
-                    manifest["metadata"]["annotations"] = {BEGIN_AT: format_time(begins_at)}
-                if manifest["kind"] != OUTSIDE_FAULT:
-                    await self._apply_owned(manifest["kind"], manifest)
-                elif begins_at is None:  # A window needs no lead, and the action is repeated when it is due.
-                    self._run.outside_faults.open(name, self._run.secrets.mask(manifest["spec"]))
+            case CreateFault():
+                await self._create_fault(action)
             case CheckRecovery(index):
                 await self._check_recovery(index)
             case ChangeSystem(key, changed):
@@ -224,8 +214,11 @@ class KubernetesEnvironment:
             case ChangeLoad(changed):
                 key = Key("LoadTest", self._namespace, get_load_name(self._scenario))
                 await self._attempt_change(key, self._change_load(key, changed))
+            case ReleaseFault(name):
+                await self._annotate_fault(name, {EXTEND_UP_TO: None})
             case HealFault(name):
-                await self._heal(name)
+                self._run.outside_faults.close(name)
+                await self._annotate_fault(name, {HEAL_NOW: "now"})
             case FinishLoad():
                 await self._finish()
                 self._run.prepare_judge()
@@ -381,17 +374,34 @@ class KubernetesEnvironment:
                 obj = await self._services.kube.patch(*key, patch)
         self._run.plain[key] = self._run.plain[key]._replace(obj=obj)
 
-    async def _heal(self, name: str) -> None:
-        """Annotates the named fault to heal at once, if it exists and belongs to this scenario.
+    async def _create_fault(self, action: CreateFault) -> None:
+        """Applies the fault's manifest, or opens the window of an outside fault."""
+        run = self._run
+        manifest = build_fault_manifest(
+            self._scenario,
+            action.index,
+            action.name,
+            self._seed,
+            run.recovered_system,
+            run.left_out,
+            action.choose_hit,
+        )
+        if action.extend_up_to is not None:
+            manifest["metadata"].setdefault("annotations", {})[EXTEND_UP_TO] = action.extend_up_to
+        if action.begins_at is not None:
+            manifest["metadata"].setdefault("annotations", {})[BEGIN_AT] = format_time(action.begins_at)
+        if manifest["kind"] != OUTSIDE_FAULT:
+            await self._apply_owned(manifest["kind"], manifest)
+        elif action.begins_at is None:  # A window needs no lead, and the action is repeated when it is due.
+            run.outside_faults.open(action.name, run.secrets.mask(manifest["spec"]))
 
-        For an outside fault, it closes the window.
-        """
-        self._run.outside_faults.close(name)
+    async def _annotate_fault(self, name: str, annotations: dict[str, str | None]) -> None:
+        """Sets or removes annotations of the named fault, if it exists and belongs to this scenario."""
         for kind in FAULTS:
             obj = self._services.cache.get(kind, self._namespace, name)
             if obj is not None and classify_ownership(obj, self._scenario, self._services.cache) == "ours":
                 # The uid protects a later run's fault of the same name.
-                patch = {"metadata": {"uid": obj["metadata"]["uid"], "annotations": {HEAL_NOW: "now"}}}
+                patch = {"metadata": {"uid": obj["metadata"]["uid"], "annotations": annotations}}
                 await self._services.kube.patch(kind, self._namespace, name, patch)
 
     async def _poll_plain_objects(self) -> dict[Key, observation.PlainObject]:

@@ -46,11 +46,13 @@ from faultlab_operator.scenario.environment import (
     ObservedFault,
     OfferAtMost,
     Progress,
+    ReleaseFault,
 )
 from faultlab_operator.scenario.fault_length import (
-    choose_extended_duration,
     collect_extensions_s,
+    get_allowed_extension,
     get_extension_s,
+    has_met_enough_operations,
 )
 from faultlab_operator.scenario.hit_by import list_references
 from faultlab_operator.scenario.load_calibration import (
@@ -433,14 +435,15 @@ def _plan_fault(context: _Context) -> Step:
                     if problem := _describe_unusable_members(named, members):
                         return context.end_at_refusal(name, problem)
                 begins_at = context.now + timedelta(seconds=due_in) if due_in > 0 else None
-                duration = choose_extended_duration(context.spec, scripted_fault.entry, context.observed)
-                actions.append(CreateFault(index, name, begins_at, duration and str(duration), hit))
+                limit = get_allowed_extension(context.spec, scripted_fault.entry)
+                actions.append(CreateFault(index, name, begins_at, limit and str(limit), hit))
             else:
                 waits.append(due_in)
         elif fault.refused:
             return context.end_at_refusal(name, fault.refused)
         else:
             all_over = all_over and fault.over
+    actions += _plan_releases(context)
     changes, unchanged = _plan_changes(context, elapsed, waits)
     if problem := _describe_failed_rollout(context, range(len(scripted)) if all_over else None):
         return context.break_off(problem)
@@ -456,6 +459,16 @@ def _plan_fault(context: _Context) -> Step:
         return context.break_off(unchanged if all_over else "the timeline did not end in time")
     actions += changes
     return context.wait(*actions, requeue_after_s=min(waits))
+
+
+def _plan_releases(context: _Context) -> list[Action]:
+    """Releases each fault that has met enough operations, and all faults if the run cannot count anyway."""
+    return [
+        ReleaseFault(name)
+        for name, fault in context.observed.faults.items()
+        if fault.awaits_release
+        and (context.progress.reasons or has_met_enough_operations(context.spec, context.observed, name))
+    ]
 
 
 def _awaits_predecessor(context: _Context, scripted: Sequence[ScriptedFault], fault: ScriptedFault) -> bool:
@@ -643,7 +656,8 @@ def _get_spacing_wait_s(context: _Context, at_s: float) -> float:
         unprobed = fault and (fault.over or fault.record.external_networks)
         began_at = fault and (fault.record.injected_at if unprobed else fault.record.observed_at)
         if (duration := entry.fault.spec.duration) is not None and before_s >= duration.seconds:
-            before_s += get_extension_s(entry, fault)  # Faults that were not to overlap still must not.
+            # Faults that were not to overlap still must not.
+            before_s += math.inf if fault and fault.awaits_release else get_extension_s(entry, fault)
         if before_s > 0 and began_at:
             waits_s.append(before_s - GAP_TOLERANCE_S - context.seconds_after(began_at))
         elif before_s > 0 and not (fault and fault.over):

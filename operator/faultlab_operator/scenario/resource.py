@@ -9,6 +9,7 @@ from faultlab.contract.limit import FindLimit
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import OUTSIDE_FAULT
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.extension import MAX_EXTENDED
 from faultlab_operator.faults.resource import Repeat
 from faultlab_operator.loads.resource import LoadTest, LoadTestSpec
 from faultlab_operator.resources.base import (
@@ -50,8 +51,6 @@ VerdictName = Literal["Pass", "Fail", "Inconclusive"]
 
 MAX_FAULTS: Final = 500
 """The most faults of one run, repeated and drawn ones included."""
-MAX_EXTENDED: Final = Duration("1h")
-"""The limit of `extendUpTo`, and of any fault's duration."""
 MIN_OPERATIONS_PER_FAULT: Final = 10
 MAX_WARNINGS: Final = 16
 MAX_CHECKS: Final = 32
@@ -247,11 +246,11 @@ class TimelineEntry(Model):
     )
     extend_up_to: Duration | None = Field(
         default=None,
-        description="Lets the fault last up to this long (at most 1h) if a store's load is too slow to reach "
-        "`minimumOperationsPerFault` within the fault's `duration`. The length is chosen before the fault "
-        "begins. Later faults and the scenario's `timeout` move by the added time. It never shortens a "
-        "fault. It has no effect with `load.shape`, `load.stop` or `load.findLimit`, or if one of the "
-        "`changes` is due at or after the fault's `at` plus `duration`.",
+        description="Lets the fault go on after its `duration` until it has met `minimumOperationsPerFault`, "
+        "up to this long in all (at most 1h). Later faults and the scenario's `timeout` move by the added "
+        "time. It never shortens a fault. It has no effect on a PodFault or a pause with `restartAfter`, "
+        "with `load.shape`, `load.stop` or `load.findLimit`, or if one of the `changes` is due at or after "
+        "the fault's `at` plus `duration`.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (

@@ -65,6 +65,7 @@ from faultlab_operator.scenario.collection.usage_sampler import UsageSampler
 from faultlab_operator.scenario.diagnostics.collector import DiagnosticsCollector
 from faultlab_operator.scenario.environment import ObservedFault, Progress
 from faultlab_operator.scenario.fault_hooks import create_run_hooks
+from faultlab_operator.scenario.fault_length import FaultOperations
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.manifests import (
     get_all_systems,
@@ -154,8 +155,7 @@ class OngoingRun:
         """The system under load at the latest check of its recovery."""
         self.left_out: dict[str, str] = {}
         """Why the nodes cannot do a fault of the nemesis, by its name."""
-        self.fault_durations: dict[str, str | None] = {}
-        """The first `CreateFault.duration` of each fault, by its name."""
+        self.fault_operations = FaultOperations()
         self.last_periods = LastPeriods()
         self.recovery_monitor = RecoveryMonitor()
         self.transfer = HistoryTransfer()

@@ -907,6 +907,13 @@ spec:
                 maxLength: 40
                 type: string
                 description: When the cut will end.
+              extendedTo:
+                maxLength: 16
+                type: string
+                x-kubernetes-validations:
+                - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                  rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                description: The longer duration that a Scenario's `extendUpTo` has given it.
               healedAt:
                 maxLength: 40
                 type: string

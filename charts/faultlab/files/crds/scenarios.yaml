@@ -1512,12 +1512,11 @@ spec:
                       x-kubernetes-validations:
                       - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                         rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                      description: Lets the fault last up to this long (at most 1h) if a store's load
-                        is too slow to reach `minimumOperationsPerFault` within the fault's `duration`.
-                        The length is chosen before the fault begins. Later faults and the scenario's
-                        `timeout` move by the added time. It never shortens a fault. It has no effect
-                        with `load.shape`, `load.stop` or `load.findLimit`, or if one of the `changes`
-                        is due at or after the fault's `at` plus `duration`.
+                      description: Lets the fault go on after its `duration` until it has met `minimumOperationsPerFault`,
+                        up to this long in all (at most 1h). Later faults and the scenario's `timeout`
+                        move by the added time. It never shortens a fault. It has no effect on a PodFault
+                        or a pause with `restartAfter`, with `load.shape`, `load.stop` or `load.findLimit`,
+                        or if one of the `changes` is due at or after the fault's `at` plus `duration`.
                   required:
                   - at
                   - fault

@@ -15,6 +15,7 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError, Refused
 from faultlab_operator.faults.contract import ApiPass
 from faultlab_operator.faults.errors import Refusal
+from faultlab_operator.faults.extension import may_go_on
 from faultlab_operator.faults.node import cordon
 from faultlab_operator.faults.node.resource import NodeFault
 from faultlab_operator.faults.pod.workloads import find_controller
@@ -45,7 +46,8 @@ async def step(fault: NodeFault, context: ApiPass) -> float | None:
     status = fault.status
     nodes = await _fetch_nodes(context.kube, fault)
     now = context.clock.now()
-    if context.ending or (status.heals_at and now >= parse_time(status.heals_at)):
+    is_over = status.heals_at and now >= parse_time(status.heals_at) and not may_go_on(fault, now)
+    if context.ending or is_over:
         return await _heal(fault, context, nodes)
     if fault.spec.paused and status.injected_at:
         await _pause(fault, context, nodes)

@@ -121,8 +121,8 @@ def record_warnings(recorder: Recorder, scenario: Scenario, observed: Observatio
     events: list[RunEvent | None] = []
     for name in collect_extensions_s(scenario.metadata.name, spec, observed):
         message = (
-            f"the fault is extended to {observed.faults[name].record.spec['duration']}, because it needs "
-            f"{get_needed_operations(spec, observed.load)} operations and the load is slow"
+            f"the fault is extended to at most {observed.faults[name].record.spec['duration']}, because it "
+            f"needs {get_needed_operations(spec, observed.load)} operations and the load is slow"
         )
         events.append(recorder.add_once("scenario", "FaultExtended", message, now, subject=name))
     names = [format_fault_name(scenario.metadata.name, index) for index in range(len(spec.timeline))]

@@ -11,9 +11,10 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.extension import MAX_EXTENDED
 from faultlab_operator.faults.shapes import Shape
 from faultlab_operator.scenario.nemesis.spec import Nemesis, list_nemesis_faults, outline_steps
-from faultlab_operator.scenario.resource import MAX_EXTENDED, MAX_FAULTS, ScenarioSpec, TimelineEntry
+from faultlab_operator.scenario.resource import MAX_FAULTS, ScenarioSpec, TimelineEntry
 
 OVERLAP_SHARE: Final = 0.75
 """How often two consecutive faults overlap if they can. The others test each fault on a healthy system."""

@@ -5,11 +5,19 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from faultlab_operator.core import Key
+from faultlab_operator.faults.extension import EXTEND_UP_TO
 from faultlab_operator.faults.reconciler import FaultReconciler
 
 from tests.unit.operator.faults.fakes import Lab
 
 MINORITY = {"type": "minority", "with": {"role": "leader"}, "size": 2}
+
+
+async def allow_extension(lab: Lab, key: Key, limit: str | None, owner: str = "Scenario") -> None:
+    """Lets the fault go on up to `limit`, as its scenario does. None releases it."""
+    owners = [{"apiVersion": "faultlab.dev/v1alpha1", "kind": owner, "name": "run", "uid": "one"}]
+    metadata = {"annotations": {EXTEND_UP_TO: limit}, "ownerReferences": owners}
+    await lab.kube.patch(*key, {"metadata": metadata})
 
 
 @asynccontextmanager

@@ -15,7 +15,8 @@ from faultlab_operator.faults.state import HEAL_NOW
 from tests.support.fake_clocks import ManualClock
 from tests.support.polling import until
 from tests.support.sentences import assert_mentions
-from tests.unit.operator.faults.driving import driven
+from tests.unit.operator.faults.driving import allow_extension, driven
+from tests.unit.operator.faults.fakes import NAMESPACE
 from tests.unit.operator.faults.test_node_fault import NodeLab
 
 pytestmark = pytest.mark.slow
@@ -164,6 +165,26 @@ async def test_the_cordon_is_lifted_however_the_fault_ends(lab: DrainLab, end: s
         if end == "replaced":
             lab.drain(dryRun=True)
         await until(lambda: not lab.cordoned and not lab.marked)
+
+
+async def test_an_extended_drain_keeps_its_cordon_until_the_release(lab: DrainLab) -> None:
+    list_objects = lab.kube.list
+
+    async def list_slowly(*arguments: Any, **options: Any) -> list[Any]:
+        await asyncio.sleep(0.3)  # The duration ends in the middle of a pass.
+        return await list_objects(*arguments, **options)
+
+    lab.kube.list = list_slowly
+    consent = {"faultlab.dev/node-faults": "enabled"}
+    await lab.kube.patch("Namespace", "", NAMESPACE, {"metadata": {"labels": consent}})
+    key = lab.drain(duration="200ms")
+    await allow_extension(lab, key, "1h")
+    async with driven(lab, key):
+        await until(lambda: lab.status(key).get("extendedTo") == "1h")
+        assert lab.cordoned
+        await allow_extension(lab, key, None)
+        await lab.reach(key, "HealVerified")
+    assert not lab.cordoned
 
 
 async def test_a_pause_lifts_the_cordon_until_it_ends(lab: DrainLab) -> None:

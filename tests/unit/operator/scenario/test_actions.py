@@ -10,9 +10,16 @@ import pytest
 
 from faultlab_operator.core import Key
 from faultlab_operator.errors import KubeError
+from faultlab_operator.faults.extension import get_extension_limit
 from faultlab_operator.faults.partition.resource import NetworkPartition
-from faultlab_operator.faults.state import HEAL_NOW
-from faultlab_operator.scenario.environment import ApplySystem, ChangeSystem, CreateFault, HealFault
+from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW, parse_fault
+from faultlab_operator.scenario.environment import (
+    ApplySystem,
+    ChangeSystem,
+    CreateFault,
+    HealFault,
+    ReleaseFault,
+)
 from faultlab_operator.scenario.kubernetes import KubernetesEnvironment
 from faultlab_operator.scenario.manifests import build_fault_manifest, build_load_manifest
 from faultlab_operator.scenario.observation import observe_load
@@ -21,7 +28,7 @@ from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run import OngoingRun
 
 from tests.support.sentences import assert_mentions
-from tests.unit.operator.scenario.simulated_world import DEMO, spec
+from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, spec
 from tests.unit.operator.scenario.surroundings import NAMESPACE, JudgeHere, Lab, run
 
 FAULT = "run-fault-1"
@@ -48,7 +55,7 @@ def make_scenario(uid: str = "one", **changes: Any) -> Scenario:
 def make_environment(
     lab: Lab, change_errors: dict[Key, str] | None = None, **changes: Any
 ) -> KubernetesEnvironment:
-    ongoing = SimpleNamespace(recovered_system=None, left_out=(), fault_durations={}, outside_faults=Mock())
+    ongoing = SimpleNamespace(recovered_system=None, left_out=(), outside_faults=Mock())
     ongoing.change_errors = {} if change_errors is None else change_errors
     return KubernetesEnvironment(lab.services, make_scenario(**changes), cast("OngoingRun", ongoing), 1)
 
@@ -76,11 +83,12 @@ async def test_a_run_heals_its_own_fault_and_no_other_of_that_name(lab: Lab, own
     assert not is_told_to_heal(lab, other)
 
 
-async def test_an_extended_fault_keeps_its_first_duration_when_its_creation_is_repeated(lab: Lab) -> None:
+async def test_a_fault_may_be_extended_from_its_creation_to_its_release(lab: Lab) -> None:
     environment = make_environment(lab)
-    for duration in ("30s", "40s"):
-        await environment.perform(CreateFault(0, FAULT, duration=duration))
-        assert lab.cache.get("NetworkPartition", NAMESPACE, FAULT)["spec"]["duration"] == "30s"
+    await environment.perform(CreateFault(0, FAULT, begins_at=EPOCH, extend_up_to="30s"))
+    assert get_extension_limit(parse_fault(lab.cache.get("NetworkPartition", NAMESPACE, FAULT))) == "30s"
+    await environment.perform(ReleaseFault(FAULT))
+    assert lab.cache.get("NetworkPartition", NAMESPACE, FAULT)["metadata"]["annotations"].keys() == {BEGIN_AT}
 
 
 @pytest.mark.parametrize("own_seed", [{}, {"seed": MAX_SEED}], ids=["of the run", "of the fault"])

@@ -22,8 +22,9 @@ from faultlab_operator.scenario.environment import (
     ObservedFault,
     ObservedLoad,
     Progress,
+    ReleaseFault,
 )
-from faultlab_operator.scenario.fault_length import describe_shortfall
+from faultlab_operator.scenario.fault_length import FaultOperations, describe_shortfall
 from faultlab_operator.scenario.phases import Step, plan
 from faultlab_operator.scenario.resource import Scenario, ScenarioSpec
 from faultlab_operator.scenario.steady.last_periods import MAX_OVERTIME_S, LastPeriods
@@ -63,32 +64,85 @@ def step(scenario: ScenarioSpec, seen: Observation, elapsed_s: float = 0) -> Ste
     return plan("run", scenario, IN_FAULT, seen, EPOCH + timedelta(seconds=elapsed_s))
 
 
+def awaiting_release(**fields: Any) -> ObservedFault:
+    fault = first_fault("6s")
+    return replace(fault, record=msgspec.structs.replace(fault.record, **fields), awaits_release=True)
+
+
 @pytest.mark.parametrize(
-    ("seen", "limit", "fields", "duration"),
+    ("limit", "fields", "allowed"),
     [
-        (observe(600), "1m", {}, None),
-        (observe(100), "1m", {}, "15s"),
-        (observe(600, completed=100), "1m", {}, "15s"),
-        (observe(5), "1m", {}, "1m"),
-        (observe(100), None, {}, None),
-        (observe(100), "3s", {}, None),
-        (observe(100), "1m", {"minimumOperationsPerFault": 100}, None),
-        (observe(100), "1m", {"changes": [change("5s")]}, "15s"),
-        (observe(100), "1m", {"changes": [change("5s"), change("6s")]}, None),
+        ("1m", {}, "1m"),
+        (None, {}, None),
+        ("3s", {}, None),
+        ("1m", {"changes": [change("5s")]}, "1m"),
+        ("1m", {"changes": [change("5s"), change("6s")]}, None),
     ],
 )
-def test_a_fault_is_extended_only_as_far_as_needed_and_allowed(seen, limit, fields, duration) -> None:
-    (action,) = step(spec(timeline=[entry(extendUpTo=limit)], **fields), seen).actions
-    assert action == CreateFault(0, "run-fault-1", duration=duration)
-    assert msgspec.json.decode(msgspec.json.encode(action.duration)) == duration
+def test_a_fault_may_be_extended_only_where_the_scenario_allows_it(limit, fields, allowed) -> None:
+    (action,) = step(spec(timeline=[entry(extendUpTo=limit)], **fields), observe(600)).actions
+    assert action == CreateFault(0, "run-fault-1", extend_up_to=allowed)
+    assert msgspec.json.decode(msgspec.json.encode(action.extend_up_to)) == allowed
+
+
+def test_the_time_that_new_pods_are_given_is_not_extended() -> None:
+    fault = {"kind": "PodFault", "spec": {"duration": "6s"}}
+    scenario = spec(timeline=[entry(extendUpTo="1m", fault=fault)])
+    assert step(scenario, observe(25)).actions == (CreateFault(0, "run-fault-1"),)
+
+
+@pytest.mark.parametrize(
+    ("met", "fields", "is_released"),
+    [(499, {}, False), (500, {}, True), (100, {"minimumOperationsPerFault": 100}, True)],
+)
+def test_a_fault_is_released_once_it_has_met_enough_operations(met, fields, is_released) -> None:
+    seen = replace(observe(600, awaiting_release()), fault_operations={"run-fault-1": met})
+    actions = step(spec(timeline=[entry(extendUpTo="1m")], **fields), seen, 2).actions
+    assert actions == ((ReleaseFault("run-fault-1"),) if is_released else ())
+
+
+def test_a_run_that_cannot_count_extends_no_fault() -> None:
+    seen = observe(25, replace(awaiting_release(), interrupted="its lease ran out"))
+    assert step(spec(timeline=[entry(extendUpTo="1m")]), seen, 2).actions == (ReleaseFault("run-fault-1"),)
+
+
+@pytest.mark.parametrize(
+    ("fields", "counts"),
+    [
+        ({}, [None, -20, 80, 180]),
+        ({"when": "committed", "began_at": format_time(EPOCH + timedelta(seconds=1))}, [None, None, -20, 80]),
+        ({"when": "committed"}, [None] * 4),
+    ],
+    ids=["at once", "at a failpoint", "at a failpoint that is never reached"],
+)
+def test_only_operations_that_were_surely_invoked_during_the_fault_count(fields, counts) -> None:
+    """The load completes 100 operations in a second, and each of its 20 users may have one open."""
+    operations = FaultOperations()
+    faults = {"fault": awaiting_release(**fields)}
+    for second, count in enumerate(counts):
+        now = format_time(EPOCH + timedelta(seconds=second))
+        status = msgspec.structs.replace(
+            load_status("running", 0), ok=900 + 80 * second, fail=10 * second, info=10 * second, wall_time=now
+        )
+        assert operations.count(faults, status).get("fault") == count
 
 
 def test_a_load_that_reports_no_rate_is_taken_at_the_written_one() -> None:
     arrival = {"mode": "constantRate", "operationsPerSecond": 60}
     load = {"system": {"kind": "RaftCluster", "name": "demo"}, "arrival": arrival}
     seen = Observation(load=ObservedLoad(True, status=load_status("running", 0)))
-    (action,) = step(spec(timeline=[entry(extendUpTo="1m")], load=load), seen).actions
-    assert action == CreateFault(0, "run-fault-1", duration="25s")
+    assert "at 60 operations/s" in describe_shortfall(spec(timeline=[entry()], load=load), 0, seen)
+
+
+def test_a_warning_goes_by_the_operations_that_complete() -> None:
+    assert "at 90 operations/s" in describe_shortfall(spec(timeline=[entry()]), 0, observe(600, completed=90))
+
+
+def test_a_later_fault_waits_for_a_fault_that_may_yet_be_extended() -> None:
+    scenario = spec(timeline=[entry(extendUpTo="1m"), entry("6s")])
+    scenario.timeline[1].fault.kind = "ProcessFault"
+    assert step(scenario, observe(25, awaiting_release()), 6).actions == ()
+    assert step(scenario, observe(25, first_fault("6s")), 6).actions == (CreateFault(1, "run-fault-2"),)
 
 
 def test_an_extension_delays_later_faults_and_the_timeout() -> None:
@@ -112,7 +166,7 @@ def test_a_fault_that_was_to_overlap_an_extended_one_keeps_its_time() -> None:
         ("10s", observe(25), [("FaultTooShort", "about 250 operations")]),
         (None, observe(600), []),
         ("1m", observe(25), []),
-        ("1m", observe(25, first_fault("1m")), [("FaultExtended", "extended to 1m")]),
+        ("1m", observe(25, first_fault("1m")), [("FaultExtended", "extended to at most 1m")]),
         ("1m", observe(600, first_fault("6s")), []),
     ],
 )
