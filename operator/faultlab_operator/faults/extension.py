@@ -9,7 +9,7 @@ from math import ceil
 from typing import Final
 
 from faultlab_operator.common.times import format_time, parse_time
-from faultlab_operator.faults.resource import FaultResource, FaultSpec
+from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.resources.duration import Duration
 
 EXTEND_UP_TO: Final = "faultlab.dev/extend-up-to"
@@ -26,8 +26,7 @@ def get_extension_limit(fault: FaultResource) -> Duration | None:
         limit = Duration(fault.metadata.annotations[EXTEND_UP_TO])
     except KeyError, ValueError:
         return None
-    is_longer = with_duration(fault.spec, limit).lasts.ms > fault.spec.lasts.ms
-    return limit if is_longer and limit.ms <= MAX_EXTENDED.ms else None
+    return limit if fault.spec.duration.ms < limit.ms <= MAX_EXTENDED.ms else None
 
 
 def may_go_on(fault: FaultResource, now: datetime) -> bool:
@@ -57,8 +56,3 @@ def update_extension(fault: FaultResource, now: datetime, *, is_ending: bool) ->
     status.extended_to = duration
     status.heals_at = format_time(injected_at + timedelta(milliseconds=duration.ms))
     return True
-
-
-def with_duration(spec: FaultSpec, duration: Duration | None) -> FaultSpec:
-    """Returns the spec with another duration, or unchanged for None."""
-    return spec if duration is None else spec.model_copy(update={"duration": duration})

@@ -356,7 +356,9 @@ class FaultStatus(_OrderedModel, Status):
     observed_at: Time | None = Field(default=None, description="Its effect was measured.")
     heals_at: Time | None = Field(default=None, description="When the fault will end.")
     extended_to: Duration | None = Field(
-        default=None, description="The longer duration that a Scenario's `extendUpTo` has given it."
+        default=None,
+        description="Its duration if a Scenario's `extendUpTo` has extended it. That is the limit until it "
+        "has met enough operations.",
     )
     healed_at: Time | None = Field(default=None, description="All nodes have removed it.")
     heal_verified_at: Time | None = Field(default=None, description="Measurements confirmed the heal.")

@@ -238,8 +238,8 @@ TOO_FEW_OPERATIONS: Final = Doubt(
     "`extendUpTo` beside a fault's `at` lets the lab lengthen the fault.",
     template="only {count} operations were invoked during {fault}; "
     "at least {minimum} are needed to say anything",
-    remedy="use more load, write a longer `duration` for the fault or the nemesis, or lower "
-    "`minimumOperationsPerFault`",
+    remedy="use more load, write or raise `extendUpTo` beside the fault's `at`, write a longer `duration` "
+    "for the fault or the nemesis, or lower `minimumOperationsPerFault`",
     invalidates=True,
 )
 SIDE_WITHOUT_LOAD: Final = Doubt(

@@ -60,10 +60,9 @@ def get_allowed_extension(spec: ScenarioSpec, entry: TimelineEntry) -> Duration 
     """Returns the duration to which the entry's fault may be extended; None if it keeps the written one."""
     written = entry.fault.spec.duration
     limit = entry.extend_up_to
-    if written is None or limit is None or limit.ms <= written.ms or _has_fixed_end(spec, entry):
+    if written is None or limit is None or limit.ms <= written.ms:
         return None
-    # The duration of a fault that replaces pods does not say how long the fault lasts.
-    return None if FAULTS[entry.fault.kind].replaces else limit
+    return None if _has_fixed_end(spec, entry) or _ends_before_duration(entry) else limit
 
 
 def has_met_enough_operations(spec: ScenarioSpec, observed: Observation, name: str) -> bool:
@@ -113,13 +112,13 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
         return ""
     enough_s = min(ceil(ADVICE_MARGIN * needed / rate), int(MAX_EXTENDED.seconds))
     advice = f"`--set timeline.{index}.extendUpTo={enough_s}s`"
-    if _has_fixed_end(spec, entry):
+    if _has_fixed_end(spec, entry) or _ends_before_duration(entry):
         advice = (
             f"`--set timeline.{index}.fault.spec.duration={enough_s}s` and delay what is due after the fault"
         )
     return (
-        f"at {rate:.0f} operations/s, a fault of {duration} meets at most about {expected} operations, and "
-        f"{needed} are needed, so the run may be Inconclusive. Use {advice}, or lower "
+        f"at {rate:.0f} operations/s, a fault of {duration} meets about {expected} operations, or fewer if "
+        f"clients have to wait. {needed} are needed, so the run may be Inconclusive. Use {advice}, or lower "
         "`minimumOperationsPerFault`"
     )
 
@@ -130,6 +129,12 @@ def _has_fixed_end(spec: ScenarioSpec, entry: TimelineEntry) -> bool:
         return True
     duration = entry.fault.spec.duration
     return duration is not None and any(change.at.ms >= entry.at.ms + duration.ms for change in spec.changes)
+
+
+def _ends_before_duration(entry: TimelineEntry) -> bool:
+    """Returns whether the targets come back whatever the duration is, so that more time breaks nothing."""
+    fields = entry.fault.spec.wire()
+    return bool(FAULTS[entry.fault.kind].replaces) or ("restartAfter" in fields and "every" not in fields)
 
 
 def _estimate_rate(spec: ScenarioSpec, observed: Observation) -> float | None:

@@ -10,7 +10,7 @@ from faultlab_operator.common.pod_problems import find_awaited_images
 from faultlab_operator.common.readiness import get_condition
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.extension import get_extension_limit, with_duration
+from faultlab_operator.faults.extension import get_extension_limit
 from faultlab_operator.faults.resource import FaultResource, TargetedStatus
 from faultlab_operator.faults.state import is_finished, parse_fault
 from faultlab_operator.scenario.environment import ObservedFault, ObservedLoad, ObservedSystem
@@ -212,8 +212,7 @@ def _describe_interruption(fault: FaultResource) -> str:
 def _build_record(fault: FaultResource) -> FaultRecord:
     """Copies what the judge needs from a fault's spec and status into a record."""
     status = fault.status
-    spec = with_duration(fault.spec, status.extended_to)
-    action = getattr(spec, "action", None)
+    action = getattr(fault.spec, "action", None)
     return FaultRecord(
         name=fault.metadata.name,
         kind=fault.kind_name,
@@ -229,19 +228,19 @@ def _build_record(fault: FaultResource) -> FaultRecord:
         refusal=status.condition("Selected").reason if status.is_false("Selected") else "",
         began_at=status.began_at,
         onsets={onset.name: onset.began_at for onset in status.onsets},
-        when=getattr(spec, "when", None) or "",
+        when=getattr(fault.spec, "when", None) or "",
         # The judge takes a member under an action as stopped, but one that lost a child process runs on.
         action=action if isinstance(action, str) and action != "killChild" else "",
         restarts={restart.name: restart.count for restart in status.restarts},
-        nth=getattr(spec, "nth", None) or 1,
-        kept_down=getattr(spec, "down_until_heal", True),
-        restart_cause=spec.restart_cause,
+        nth=getattr(fault.spec, "nth", None) or 1,
+        kept_down=getattr(fault.spec, "down_until_heal", True),
+        restart_cause=fault.spec.restart_cause,
         measured=status.measured or "",
         power_failures=fault.power_failures,
         gaps=tuple(FaultGap(gap.number, gap.started_at, gap.ended_at) for gap in status.gaps),
         lapses=tuple(FaultGap(gap.number, gap.started_at, gap.ended_at) for gap in status.lapses),
         leader=status.leader_at_injection,
-        spec=spec.wire(),
+        spec=fault.spec.wire() | {"duration": str(status.extended_to or fault.spec.duration)},
         containers=status.container_names,
         spared_containers=status.spared_containers,
         matched_traffic=status.matched_traffic,

@@ -64,7 +64,7 @@ from faultlab_operator.scenario.load_calibration import (
 from faultlab_operator.scenario.load_changes import count_applied_load_changes, list_load_changes
 from faultlab_operator.scenario.nemesis.plan import DrawnFault, ScriptedFault, get_scripted_ms, plan_faults
 from faultlab_operator.scenario.own_client import get_extra_final_read_s, has_client
-from faultlab_operator.scenario.resource import WORKLOAD_KINDS, ScenarioSpec
+from faultlab_operator.scenario.resource import WORKLOAD_KINDS, ScenarioSpec, TimelineEntry
 from faultlab_operator.scenario.spec_patches import ChangeTarget, group_changes
 from faultlab_operator.scenario.steady.audits import awaits_recovery, get_audits_limit_s
 from faultlab_operator.scenario.steady.guards import (
@@ -425,6 +425,8 @@ def _plan_fault(context: _Context) -> Step:
         if fault is None:
             all_over = False
             due_in = _due_in_s(context, scripted_fault, elapsed)
+            if due_in <= context.observed.lead_s:
+                due_in = max(due_in, _get_extension_wait_s(context, scripted, scripted_fault))
             # The fault is created early and waits for `begins_at`, so that creating it does not delay it.
             if due_in <= context.observed.lead_s:
                 if _awaits_predecessor(context, scripted, scripted_fault):
@@ -469,6 +471,30 @@ def _plan_releases(context: _Context) -> list[Action]:
         if fault.awaits_release
         and (context.progress.reasons or has_met_enough_operations(context.spec, context.observed, name))
     ]
+
+
+def _get_extension_wait_s(
+    context: _Context, scripted: Sequence[ScriptedFault], fault: ScriptedFault
+) -> float:
+    """Returns how long the fault must still wait to keep its planned gap after extended faults.
+
+    That is infinite while such a fault is not over. An extended round also delays its entry's later rounds.
+    """
+    begins_ms, _ = fault.planned_ms
+    waits_s = [0.0]
+    extended: list[TimelineEntry] = []
+    for index, other in enumerate(scripted):
+        observed = context.get_fault(index)
+        if observed and (observed.awaits_release or get_extension_s(other.entry, observed)):
+            extended.append(other.entry)
+        gap_s = (begins_ms - other.planned_ms[1]) / 1000
+        if gap_s < 0 or not any(entry is other.entry for entry in extended):
+            continue
+        if observed is None or not observed.over:
+            return math.inf
+        if healed_at := observed.record.healed_at:
+            waits_s.append(gap_s - context.seconds_after(healed_at))
+    return max(waits_s)
 
 
 def _awaits_predecessor(context: _Context, scripted: Sequence[ScriptedFault], fault: ScriptedFault) -> bool:
@@ -655,9 +681,6 @@ def _get_spacing_wait_s(context: _Context, at_s: float) -> float:
         # Only real traffic proves a fault on outside hosts, and a later fault may be what causes it.
         unprobed = fault and (fault.over or fault.record.external_networks)
         began_at = fault and (fault.record.injected_at if unprobed else fault.record.observed_at)
-        if (duration := entry.fault.spec.duration) is not None and before_s >= duration.seconds:
-            # Faults that were not to overlap still must not.
-            before_s += math.inf if fault and fault.awaits_release else get_extension_s(entry, fault)
         if before_s > 0 and began_at:
             waits_s.append(before_s - GAP_TOLERANCE_S - context.seconds_after(began_at))
         elif before_s > 0 and not (fault and fault.over):

@@ -117,10 +117,12 @@ def baseline(run: Run) -> tuple[int, int]:
 
 @rule(r"^(?:The fault|Fault <n>) was extended from (\S+) to (\S+),")
 def extended(run: Run, match: re.Match[str]) -> Values:
-    index = int(match[1] or 1) - 1
-    written = run.record["spec"]["timeline"][index]["fault"]["spec"]["duration"]
-    faults = (fault for fault in run.record["faults"] if fault["name"].endswith(f"-{index + 1}"))
-    yield match[1], written, next(faults)["spec"]["duration"]
+    injected = [fault for fault in run.record["faults"] if fault["injectedAt"]]
+    fault = sorted(injected, key=lambda fault: fault["injectedAt"])[int(match[1] or 1) - 1]
+    specs = [entry["fault"]["spec"] for entry in run.record["spec"]["timeline"]]
+    specs += [spec for spec in specs if spec.get("repeat") for _ in range(spec["repeat"]["times"] - 1)]
+    written = specs[int(fault["name"].rpartition("-")[2]) - 1]["duration"]
+    yield match[1], written, fault["spec"]["duration"]
 
 
 @rule(r"^The scenario lowered the minimum number of operations per fault from <n> to <n>")

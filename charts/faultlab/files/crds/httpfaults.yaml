@@ -779,7 +779,8 @@ spec:
                 x-kubernetes-validations:
                 - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                description: The longer duration that a Scenario's `extendUpTo` has given it.
+                description: Its duration if a Scenario's `extendUpTo` has extended it. That is the limit
+                  until it has met enough operations.
               healedAt:
                 maxLength: 40
                 type: string

@@ -198,14 +198,21 @@ class StoreSubject:
 
 
 def _build_extension_notes(record: RunRecord) -> list[str]:
-    """Returns a note for each fault of the timeline that lasted longer than written."""
+    """Returns a note for each fault of the timeline that lasted longer than written.
+
+    The faults are numbered in the order in which they began, as the terminal does.
+    """
+    timeline = record.scenario_spec.timeline
+    rounds = [*timeline, *(entry for entry in timeline for _ in range(entry.rounds - 1))]
+    entries = {str(index + 1): entry for index, entry in enumerate(rounds)}
+    injected = sorted((fault.injected_at, fault.name, fault) for fault in record.faults if fault.injected_at)
     notes: list[str] = []
-    for index, entry in enumerate(record.scenario_spec.timeline):
-        fault = next((fault for fault in record.faults if fault.name.endswith(f"-fault-{index + 1}")), None)
-        written = entry.fault.spec.duration
-        actual = None if fault is None else fault.spec.get("duration")
-        if entry.extend_up_to and written and actual and Duration(actual).ms > Duration(written).ms:
-            subject = "The fault" if len(record.faults) == 1 else f"Fault {index + 1}"
+    for number, (_, name, fault) in enumerate(injected, start=1):
+        entry = entries.get(name.rpartition("-")[2])
+        written = entry.fault.spec.duration if entry and entry.extend_up_to else None
+        actual = fault.spec.get("duration")
+        if written and actual and Duration(actual).ms > Duration(written).ms:
+            subject = "The fault" if len(record.faults) == 1 else f"Fault {number}"
             notes.append(f"{subject} was extended from {written} to {actual}, to cover enough operations.")
     return notes
 

@@ -2,7 +2,6 @@
 
 from collections.abc import AsyncIterator
 from datetime import timedelta
-from typing import Any
 
 import pytest
 
@@ -22,8 +21,8 @@ async def lab() -> AsyncIterator[SteppedLab]:
     await lab.reconciler.close()
 
 
-async def inject(lab: SteppedLab, limit: str = "1m", owner: str = "Scenario", **spec: Any) -> Key:
-    key = lab.fault(duration="6s", **spec)
+async def inject(lab: SteppedLab, limit: str = "1m", owner: str = "Scenario") -> Key:
+    key = lab.fault(duration="6s")
     await allow_extension(lab, key, limit, owner)
     await lab.step(key)
     assert (await lab.step(key))["injectedAt"]
@@ -84,17 +83,10 @@ async def test_the_lease_is_renewed_while_the_reconcile_that_extends_is_late(lab
 
 @pytest.mark.parametrize(
     "arguments",
-    [{"owner": "Job"}, {"limit": "soon"}, {"limit": "2h"}, {"limit": "3s"}, {"restartAfter": "6s"}],
+    [{"owner": "Job"}, {"limit": "soon"}, {"limit": "2h"}, {"limit": "3s"}],
     ids=str,
 )
 async def test_other_faults_end_as_written(lab: SteppedLab, arguments: dict[str, str]) -> None:
     key = await inject(lab, **arguments)
     assert await is_on_after(lab, key, 5.9)
     assert not await is_on_after(lab, key, 0.2)
-
-
-async def test_a_killed_member_that_restarts_during_the_extension_was_not_kept_down(lab: SteppedLab) -> None:
-    key = await inject(lab, action="kill", restartAfter="6s")
-    assert observe(lab, key).record.kept_down
-    await lab.step(key, 6.5)
-    assert not observe(lab, key).record.kept_down

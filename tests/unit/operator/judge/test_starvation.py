@@ -1,5 +1,6 @@
 """A busy machine excuses only as much of an outage as it can have caused; a slow one may get less load."""
 
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.history.events import Event
 from faultlab_chaos.contract.cpu import CpuCounters, RunQueue
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.replay.outages import rebuild_fault_manifest
 from faultlab_operator.runs.record import CpuReading, MachineCpu
 from faultlab_operator.scenario.collection.cpu_sampler import MachineMeter
@@ -166,6 +168,28 @@ def test_the_verdict_states_the_length_of_an_extended_fault(tmp_path: Path) -> N
     find_mention(recounted(run, tmp_path).notes, "extended", "6s", "10s")
     replayed = rebuild_fault_manifest(replace(run.record, scenario="raft"), run.record.faults[0])
     assert replayed["spec"]["duration"] == "10s"
+
+
+def test_extended_faults_are_numbered_as_they_began_with_their_rounds(tmp_path: Path) -> None:
+    rounds = {"kind": "NetworkPartition", "spec": {"duration": "1s", "repeat": {"times": 2, "gap": "1s"}}}
+    last = {"kind": "NetworkPartition", "spec": {"duration": "2s"}}
+    timeline = [{"extendUpTo": "1m", "fault": rounds}, {"at": "4s", "extendUpTo": "1m", "fault": last}]
+    run = failover_run(500, timeline=timeline)
+    (first,) = run.record.faults
+    faults = [
+        replace(
+            first,
+            name=f"raft-fault-{number}",
+            injected_at=format_time(parse_time(first.injected_at) + timedelta(milliseconds=order)),
+            spec={"duration": duration},
+        )
+        for number, order, duration in ((1, 0, "1s"), (2, 2, "5s"), (3, 1, "4s"))
+    ]
+    run.change(faults=tuple(faults))
+    assert [note.split(",")[0] for note in judged(run, tmp_path).notes if "extended" in note] == [
+        "Fault 2 was extended from 1s to 4s",
+        "Fault 3 was extended from 2s to 5s",
+    ]
 
 
 @pytest.mark.parametrize(("leader", "verdict"), [("demo-3", "Inconclusive"), ("demo-0", "Fail")])

@@ -85,10 +85,19 @@ def test_a_fault_may_be_extended_only_where_the_scenario_allows_it(limit, fields
     assert msgspec.json.decode(msgspec.json.encode(action.extend_up_to)) == allowed
 
 
-def test_the_time_that_new_pods_are_given_is_not_extended() -> None:
-    fault = {"kind": "PodFault", "spec": {"duration": "6s"}}
+@pytest.mark.parametrize(
+    ("kind", "fields", "allowed"),
+    [
+        ("PodFault", {}, None),
+        ("ProcessFault", {"action": "pause", "restartAfter": "1s"}, None),
+        ("ProcessFault", {"action": "kill", "restartAfter": "1s"}, None),
+        ("ProcessFault", {"action": "kill", "restartAfter": "1s", "every": "3s"}, "1m"),
+    ],
+)
+def test_a_fault_is_not_extended_by_time_in_which_nothing_is_broken(kind, fields, allowed) -> None:
+    fault = {"kind": kind, "spec": {"duration": "6s", **fields}}
     scenario = spec(timeline=[entry(extendUpTo="1m", fault=fault)])
-    assert step(scenario, observe(25)).actions == (CreateFault(0, "run-fault-1"),)
+    assert step(scenario, observe(25)).actions == (CreateFault(0, "run-fault-1", extend_up_to=allowed),)
 
 
 @pytest.mark.parametrize(
@@ -138,20 +147,45 @@ def test_a_warning_goes_by_the_operations_that_complete() -> None:
     assert "at 90 operations/s" in describe_shortfall(spec(timeline=[entry()]), 0, observe(600, completed=90))
 
 
+def healed(number: int, duration: str, began_s: float, ended_s: float) -> ObservedFault:
+    began, ended = (format_time(EPOCH + timedelta(seconds=seconds)) for seconds in (began_s, ended_s))
+    record = FaultRecord(
+        f"run-fault-{number}", "NetworkPartition", began, began, ended, ended, spec={"duration": duration}
+    )
+    return ObservedFault(record, over=True, closed=True)
+
+
+def pause(at: str) -> dict[str, Any]:
+    return entry(at, fault={"kind": "ProcessFault", "spec": {"action": "pause", "duration": "1s"}})
+
+
 def test_a_later_fault_waits_for_a_fault_that_may_yet_be_extended() -> None:
-    scenario = spec(timeline=[entry(extendUpTo="1m"), entry("6s")])
-    scenario.timeline[1].fault.kind = "ProcessFault"
+    scenario = spec(timeline=[entry(extendUpTo="1m"), pause("6s")])
     assert step(scenario, observe(25, awaiting_release()), 6).actions == ()
     assert step(scenario, observe(25, first_fault("6s")), 6).actions == (CreateFault(1, "run-fault-2"),)
 
 
 def test_an_extension_delays_later_faults_and_the_timeout() -> None:
-    scenario = spec(timeline=[entry(extendUpTo="1m"), entry("8s")], timeout="20s")
-    seen = observe(25, replace(first_fault("1m"), over=True))
-    waiting = step(scenario, seen, 61)
+    scenario = spec(timeline=[entry(extendUpTo="1m"), pause("8s")], timeout="20s")
+    assert step(scenario, observe(25, first_fault("1m")), 62).actions == ()
+    seen = observe(25, healed(1, "1m", 0, 60.5))
+    waiting = step(scenario, seen, 62.4)
     assert (waiting.actions, waiting.progress) == ((), IN_FAULT)
-    assert step(scenario, seen, 62).actions == (CreateFault(1, "run-fault-2"),)
+    assert step(scenario, seen, 62.5).actions == (CreateFault(1, "run-fault-2"),)
     assert step(scenario, seen, 75).progress.broken_off
+
+
+@pytest.mark.parametrize(
+    ("duration", "ended_s"), [("10s", 22), ("6s", 18)], ids=["extended too", "as written"]
+)
+def test_a_later_fault_keeps_its_gap_from_the_last_round_of_an_extended_fault(duration, ended_s) -> None:
+    rounds = {"kind": "NetworkPartition", "spec": {"duration": "6s", "repeat": {"times": 2, "gap": "2s"}}}
+    scenario = spec(timeline=[entry(extendUpTo="1m", fault=rounds), pause("15s")])
+    first = healed(1, "10s", 0, 10)
+    assert CreateFault(1, "run-fault-2") not in step(scenario, observe(25, first), 30).actions
+    seen = observe(25, first, healed(3, duration, 12, ended_s))
+    assert step(scenario, seen, ended_s + 0.9).actions == ()
+    assert step(scenario, seen, ended_s + 1).actions == (CreateFault(1, "run-fault-2"),)
 
 
 def test_a_fault_that_was_to_overlap_an_extended_one_keeps_its_time() -> None:
