@@ -1514,10 +1514,10 @@ spec:
                         rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
                       description: Lets the fault go on after its `duration` until it has met `minimumOperationsPerFault`,
                         up to this long in all (at most 1h). Later faults and the scenario's `timeout`
-                        move by the added time. It never shortens a fault. It has no effect on a PodFault
-                        or a single pause or kill with `restartAfter`, with `load.shape`, `load.stop`
-                        or `load.findLimit`, or if one of the `changes` is due at or after the fault's
-                        `at` plus `duration`.
+                        move by the added time. It never shortens a fault. It has no effect on a fault
+                        that replaces pods, or on a single pause or kill with `restartAfter`. It also
+                        has none with `load.shape`, `load.stop` or `load.findLimit`, or if one of the
+                        `changes` is due at or after the fault's `at` plus `duration`.
                   required:
                   - at
                   - fault
