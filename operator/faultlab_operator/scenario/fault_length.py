@@ -112,7 +112,9 @@ def describe_shortfall(spec: ScenarioSpec, index: int, observed: Observation) ->
         return ""
     enough_s = min(ceil(ADVICE_MARGIN * needed / rate), int(MAX_EXTENDED.seconds))
     advice = f"`--set timeline.{index}.extendUpTo={enough_s}s`"
-    if _has_fixed_end(spec, entry) or _ends_before_duration(entry):
+    if _ends_before_duration(entry):
+        advice = "more load"
+    elif _has_fixed_end(spec, entry):
         advice = (
             f"`--set timeline.{index}.fault.spec.duration={enough_s}s` and delay what is due after the fault"
         )

@@ -202,8 +202,10 @@ def _build_extension_notes(record: RunRecord) -> list[str]:
 
     The faults are numbered in the order in which they began, as the terminal does.
     """
-    timeline = record.scenario_spec.timeline
-    rounds = [*timeline, *(entry for entry in timeline for _ in range(entry.rounds - 1))]
+    # A fault's name ends in its place among the timeline's entries, which their further rounds follow.
+    rounds = list(record.scenario_spec.timeline)
+    for timeline_entry in record.scenario_spec.timeline:
+        rounds += [timeline_entry] * (timeline_entry.rounds - 1)
     entries = {str(index + 1): entry for index, entry in enumerate(rounds)}
     injected = sorted((fault.injected_at, fault.name, fault) for fault in record.faults if fault.injected_at)
     notes: list[str] = []

@@ -231,6 +231,11 @@ def test_a_warning_names_the_setting_that_can_lengthen_the_fault(changed_at, adv
     assert advice in describe_shortfall(scenario, 0, observe(25))
 
 
+def test_a_warning_advises_no_longer_duration_for_a_member_that_is_back_before() -> None:
+    fault = {"kind": "ProcessFault", "spec": {"action": "kill", "restartAfter": "1s", "duration": "6s"}}
+    assert "Use more load, or" in describe_shortfall(spec(timeline=[entry(fault=fault)]), 0, observe(25))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("sustained_rate", [inf, 100], ids=["fast machine", "slow machine"])
 def test_no_scenario_of_the_library_gets_a_warning(sustained_rate) -> None:
